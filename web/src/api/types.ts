@@ -148,6 +148,8 @@ export interface AlertingRule extends AnyRule {
 
 export interface RecordingRule extends AnyRule {
   type: "recording";
+  /** For each site, how many results the rule omits because the site pushes these series itself. */
+  omittedResults?: Record<string, number>;
 }
 
 export type Rule = AlertingRule | RecordingRule;

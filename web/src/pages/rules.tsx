@@ -9,7 +9,7 @@ import { Disclosure } from "../parts/disclosure.tsx";
 import { NoMatch, Nothing, Toggles } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { useFleet } from "../sites/fleet.ts";
-import { groupsOfSite } from "../sites/groups.ts";
+import { groupsOfSite, omissionsOf } from "../sites/groups.ts";
 import { SiteChoice, SiteRemark } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
@@ -75,11 +75,12 @@ function GroupView({ group, shown, canBackfill, hasSites }: { group: RuleGroup; 
   const places = new Map(group.rules.map((rule, index) => [rule, index]));
   const remarks = (rule: Rule) => {
     const hasBackfill = canBackfill && rule.type === "recording";
-    if (!rule.lastError && !rule.warnings && !hasBackfill) return null;
+    const omissions = omissionsOf(rule);
+    if (!rule.lastError && !rule.warnings && !omissions && !hasBackfill) return null;
     return (
       <>
         <Failure error={rule.lastError ? new Error(rule.lastError) : undefined} />
-        <Remarks warnings={rule.warnings} />
+        <Remarks warnings={rule.warnings} infos={omissions ? [omissions] : []} />
         {hasBackfill && (
           <Disclosure title="Backfill">
             <Backfill record={rule.name} />

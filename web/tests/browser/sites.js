@@ -20,9 +20,10 @@ async function mockFleet(page, refused = []) {
   const alerts = ["site-300", "site-400"].map((cluster) => ({ labels: { alertname: "Hot", cluster }, annotations: {}, state: "firing", activeAt: TIME, value: "42" }));
   const evaluated = { evaluationTime: 0.01, lastEvaluation: TIME };
   const rule = { ...evaluated, type: "alerting", name: "Hot", query: "heat > 40", state: "firing", health: "ok", labels: {}, annotations: {}, alerts, class: "waits", classReason: "it reads ALERTS" };
+  const recording = { ...evaluated, type: "recording", name: "cores", query: "requested", health: "ok", labels: {}, omittedResults: { pusher: 3 } };
   const siteSets = [{ ruler: "ruler-1", sites: names, late: ["site-200", "site-300"], failing: [] }];
   await answer("alerts", { alerts });
-  await answer("rules?*", { groups: [{ ...evaluated, name: "g", file: "f", interval: 30, rules: [rule], siteSets }] });
+  await answer("rules?*", { groups: [{ ...evaluated, name: "g", file: "f", interval: 30, rules: [rule, recording], siteSets }] });
   await page.route("**/api/v1/alertmanagers/*", (route) => route.fulfill({ status: 404, json: { status: "error", errorType: "not_found", error: "there is no Alertmanager" } }));
 
   const target = (cluster) => ({ labels: { job: "node" }, ringLabels: { cluster }, scrapePool: "node", scrapeUrl: `http://${cluster}/metrics`, health: "up", lastScrape: TIME, lastScrapeDuration: 0.01 });
@@ -86,8 +87,10 @@ test("the alerts of a silent site have the age of its samples, and nothing is si
     await visit(page, "Rules");
     await sees(page, "Rules wait for the samples of site-200, site-300.");
     await sees(page, "Waits for a late site, because it reads ALERTS.");
+    await sees(page, "The rule omits the results that a site pushes itself: 3 for pusher.");
     await choose(page, "site-300");
     await sees(page, "Rules wait for the samples of site-300.");
+    assert.equal(await page.getByText("The rule omits").count(), 0);
 
     await visit(page, "Alerts");
     await sees(page, "ago for the sites that are on time");

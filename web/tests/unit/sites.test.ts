@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { AlertingRule, RuleGroup } from "../../src/api/types.ts";
-import { groupsOfSite } from "../../src/sites/groups.ts";
+import { groupsOfSite, omissionsOf } from "../../src/sites/groups.ts";
 import { reportedSites, sampledSite, type Sender, type SiteState, withRefusals } from "../../src/sites/site.ts";
 import { withMatcher } from "../../src/text/series.ts";
 
@@ -49,4 +49,11 @@ test("a site has neither the alerts, the failures nor the own rules of others", 
   assert.deepEqual(seen("a"), ["central,own", "pending", "ok"]);
   assert.deepEqual(seen("b"), ["central", "firing", "err"]);
   assert.deepEqual(seen("c"), ["central", "inactive", "ok"]);
+});
+
+test("a rule shows its omitted results for all sites, or for the chosen one", () => {
+  const omittedResults: Record<string, number> = { a: 1200, b: 1, c: 1, d: 1, e: 1, f: 2 };
+  const groups = [{ file: "f", rules: [{ type: "recording", omittedResults }] }] as RuleGroup[];
+  const shown = (site: string) => omissionsOf(groupsOfSite(groups, site, { label: "dc", sites })[0].rules[0])?.split(": ")[1];
+  assert.deepEqual(["", "f", "g"].map(shown), ["1,200 for a, 1 for b, 1 for c, 1 for d, 1 for e, and others for 1 more site.", "2 for f.", undefined]);
 });

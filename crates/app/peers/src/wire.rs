@@ -301,6 +301,7 @@ impl Wire for Rule {
             last_evaluation_ms: self.last_evaluation.map(|time| time.0),
             alerting: self.alerting.map(Wire::into_wire),
             class: self.class.map(|RuleClass { is_on_time, reason }| peer::RuleClass { is_on_time, reason }),
+            omitted_results: self.omitted_results,
         }
     }
 
@@ -319,6 +320,7 @@ impl Wire for Rule {
                 None => None,
             },
             class: message.class.map(|peer::RuleClass { is_on_time, reason }| RuleClass { is_on_time, reason }),
+            omitted_results: message.omitted_results,
         })
     }
 }

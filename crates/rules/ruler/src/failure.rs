@@ -2,6 +2,7 @@
 
 use distributor::Dropped;
 use row_writer::NotStored;
+use series::QueryError;
 
 /// Why a rule was not evaluated, or its result not stored.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -32,6 +33,12 @@ impl From<NotStored> for Failure {
             ) => true,
         };
         Self { message: error.to_string(), is_temporary }
+    }
+}
+
+impl From<QueryError> for Failure {
+    fn from(error: QueryError) -> Self {
+        Self { message: error.to_string(), is_temporary: matches!(error, QueryError::Unavailable(_)) }
     }
 }
 

@@ -55,6 +55,8 @@ use crate::time::{between, wall_time};
 
 /// Rulers learn of a new site within this time of each other. At a tick in between, none may have evaluated it.
 const NEW_SITE_DELAY: Duration = Duration::from_secs(3);
+/// How long a tick waits for the first search for the recorded series that sites push.
+const SEARCH_LIMIT: Duration = Duration::from_secs(2);
 /// After this many slow evaluations in a row, the group itself is too slow. Fewer may have waited for the election of a shard's leader.
 const TOO_SLOW: u32 = 4;
 
@@ -250,6 +252,10 @@ impl GroupLoop {
         // The wait for backlogs also ends when a ring that has not returned becomes late. The states of the sites must show that.
         if services.storage.outage.backlog.wait_for_delivery().await {
             services.sites.wait_for_last_report().await;
+        }
+        // After a start or a reload, the tick would otherwise record those series a second time.
+        if services.storage.outage.cause().is_none() {
+            services.clock.timeout(SEARCH_LIMIT, services.sites.wait_for_searched_recordings()).await;
         }
         self.follow_catch_up(state);
         self.wait_for_inputs(order, state, tick).await;

@@ -25,6 +25,7 @@ use crate::groups::ids::{derived_id, group_id};
 use crate::lint::OptionalMetrics;
 use crate::services::{Common, Services};
 use crate::site_watch::Sources;
+use crate::sites::Recordings;
 use crate::sources::ring_tenants::RingTenants;
 use crate::status::GroupStatus;
 use crate::waits::backlog::BacklogWait;
@@ -98,6 +99,7 @@ impl Ruler {
         let groups: Vec<Arc<Group>> = groups.into_iter().map(|group| Arc::new(group.divided(site_label))).collect();
         let labeled = rules::SiteLabeled::new(groups.iter().flat_map(|group| &group.rules), site_label);
         *state.services.storage.site_labeled.lock() = Arc::new(labeled);
+        state.services.sites.recordings.send_replace(Arc::new(Recordings::new(&groups, site_label)));
         self.common.metrics.groups.inc_by(groups.len() as i64 - state.current().count() as i64);
         state.entries.values_mut().for_each(|entry| entry.is_configured = false);
         for group in &groups {

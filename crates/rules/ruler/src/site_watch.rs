@@ -4,6 +4,7 @@ mod findings;
 mod listing;
 mod other_senders;
 mod pushing;
+mod recording_search;
 mod report;
 mod sender_search;
 
@@ -63,7 +64,7 @@ pub(crate) async fn follow(services: Arc<Services>, sources: Sources, configured
         let searching = other_senders::follow(&services, configured, findings);
         tokio::join!(combine(&services, sources, listed, pushing, found), searching);
     };
-    tokio::join!(listing, watching, following);
+    tokio::join!(listing, watching, following, recording_search::follow(&services));
 }
 
 async fn first_findings(services: &Services, mut states: watch::Receiver<Arc<ClusterState>>) -> Findings {

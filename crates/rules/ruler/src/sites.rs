@@ -2,6 +2,7 @@
 
 mod label_history;
 mod lateness;
+mod pushed_recordings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
@@ -16,6 +17,7 @@ use tokio::sync::watch;
 
 pub(crate) use self::label_history::LabelHistory;
 pub(crate) use self::lateness::{LONGEST_BACKLOG, LateRings, Lateness, Pace, Tracker};
+pub(crate) use self::pushed_recordings::{PushedRecordings, Recordings, SiteRecordings};
 use crate::groups::division::{Division, Subgroup};
 
 /// Longer values of the label name no site.
@@ -43,6 +45,10 @@ pub(crate) struct KnownSites {
     pub(crate) interval: watch::Sender<Option<Duration>>,
     /// The metrics of rules that have failed for the series of no known site.
     pub(crate) suspects: Mutex<BTreeSet<String>>,
+    /// What the present rules record.
+    pub(crate) recordings: watch::Sender<Arc<Recordings>>,
+    /// Which sites push series of the recorded metrics, as of the last search.
+    pub(crate) pushed_recordings: watch::Sender<Arc<PushedRecordings>>,
 }
 
 /// The sites at one time.
@@ -93,6 +99,18 @@ impl KnownSites {
             _ => true,
         };
         drop(self.current.subscribe().wait_for(is_current).await);
+    }
+
+    /// Whether `pushed_recordings` covers the present rules.
+    pub(crate) fn has_searched_recordings(&self) -> bool {
+        let present = self.recordings.borrow().clone();
+        present.metrics.is_empty() || Arc::ptr_eq(&self.pushed_recordings.borrow().recordings, &present)
+    }
+
+    /// Waits until `pushed_recordings` covers the present rules.
+    pub(crate) async fn wait_for_searched_recordings(&self) {
+        let mut searches = self.pushed_recordings.subscribe();
+        while !self.has_searched_recordings() && searches.changed().await.is_ok() {}
     }
 
     /// Asks for a search for further sites among the series of these metrics.

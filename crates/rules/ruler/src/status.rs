@@ -1,6 +1,6 @@
 //! The status of rules, for users.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -50,6 +50,8 @@ pub struct RuleStatus {
     pub state: Option<AlertState>,
     /// The pending and firing alerts.
     pub alerts: Vec<Alert>,
+    /// For each site, how many results the last evaluation has omitted because the site pushes these series itself.
+    pub omitted: BTreeMap<String, u64>,
 }
 
 /// The status of a group.
@@ -97,6 +99,7 @@ impl RuleStatus {
             all.last_evaluation_ms = all.last_evaluation_ms.max(status.last_evaluation_ms);
             all.state = all.state.max(status.state);
             all.alerts.extend(status.alerts.iter().cloned());
+            all.omitted.extend(status.omitted.clone());
             errors.extend((!status.last_error.is_empty()).then_some((subgroup, &status.last_error)));
         }
         let text = |(subgroup, error): &(&Subgroup, &String)| match subgroup {

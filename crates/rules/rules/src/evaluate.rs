@@ -180,17 +180,8 @@ impl Rule {
             self.name.len() + self.labels.iter().map(|(name, value)| name.len() + value.len()).sum::<usize>();
         let bytes = results.iter().map(|sample| sample.labels.size_bytes() + own_bytes).sum();
         queries.reserve(bytes).map_err(RuleError::Query)?;
-        let labels_of = |labels: Labels| {
-            let mut labels = LabelsBuilder::from(labels);
-            labels.set(METRIC_NAME, &self.name);
-            self.exported.enforce(&mut labels);
-            for (name, value) in &self.labels {
-                labels.set(name, value);
-            }
-            self.restriction.complete(&mut labels);
-            labels.build()
-        };
-        let series: Vec<_> = results.into_iter().map(|sample| (labels_of(sample.labels), sample.value)).collect();
+        let series: Vec<_> =
+            results.into_iter().map(|sample| (self.recorded_labels(sample.labels), sample.value)).collect();
         series.iter().try_for_each(|(labels, _)| self.restriction.check(labels))?;
         let count = series.len();
         let different: BTreeSet<&Labels> = series.iter().map(|(labels, _)| labels).collect();
@@ -201,6 +192,18 @@ impl Rule {
             return Err(RuleError::TooManySeries { limit, count });
         }
         Ok(series)
+    }
+
+    /// The labels of the series that a recording rule stores for a result of its expression.
+    pub fn recorded_labels(&self, result: Labels) -> Labels {
+        let mut labels = LabelsBuilder::from(result);
+        labels.set(METRIC_NAME, &self.name);
+        self.exported.enforce(&mut labels);
+        for (name, value) in &self.labels {
+            labels.set(name, value);
+        }
+        self.restriction.complete(&mut labels);
+        labels.build()
     }
 
     /// The alerts for the results of the expression.

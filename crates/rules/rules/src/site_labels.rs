@@ -15,11 +15,16 @@ type Names = BTreeSet<String>;
 pub struct SiteLabeled(BTreeMap<String, Names>);
 
 impl SiteLabeled {
-    /// The metrics of the rules with [`Rule::gets_site_labels`] whose results can name a site by `label`. A rule that passes on all
-    /// labels of scraped series is left out: its results have those of the site already.
+    /// Like [`Self::of_rules`], for those rules that have [`Rule::gets_site_labels`].
     pub fn new<'a>(rules: impl IntoIterator<Item = &'a Rule>, label: &str) -> Self {
+        Self::of_rules(rules.into_iter().filter(|rule| rule.gets_site_labels), label)
+    }
+
+    /// The metrics of the recording rules whose results can name a site by `label`. A rule that passes on all labels of scraped series
+    /// is left out: its results have those of the site already.
+    pub fn of_rules<'a>(rules: impl IntoIterator<Item = &'a Rule>, label: &str) -> Self {
         let mut open: BTreeMap<&str, Vec<&Rule>> = BTreeMap::new();
-        for rule in rules.into_iter().filter(|rule| rule.gets_site_labels && rule.alerting().is_none()) {
+        for rule in rules.into_iter().filter(|rule| rule.alerting().is_none()) {
             open.entry(&rule.name).or_default().push(rule);
         }
         let mut known = Self::default();
@@ -42,6 +47,11 @@ impl SiteLabeled {
     /// The names of the metrics.
     pub fn metrics(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
+    }
+
+    /// Whether a metric is one of them.
+    pub fn contains(&self, metric: &str) -> bool {
+        self.0.contains_key(metric)
     }
 
     /// Whether the series of a metric get an external label of their site.

@@ -158,6 +158,8 @@ pub struct Rule {
     pub alerting: Option<AlertingRule>,
     /// What the rule does while its site is late; `None` if its ruler does not report that.
     pub class: Option<RuleClass>,
+    /// For each site, how many results the last evaluation has omitted because the site pushes these series itself.
+    pub omitted_results: BTreeMap<String, u64>,
 }
 
 /// What a rule does while its site is late.

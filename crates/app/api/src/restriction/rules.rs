@@ -46,8 +46,8 @@ fn visible(matchers: &[Matcher], mut all: RuleGroups) -> RuleGroups {
     }
     all.groups.retain_mut(|group| {
         (group.site_sets, group.undivided) = Default::default();
-        // The reason for a class can name rules that the user may not see.
-        group.rules.iter_mut().for_each(|rule| rule.class = None);
+        // The reason for a class can name rules that the user may not see, and the omissions name sites.
+        group.rules.iter_mut().for_each(|rule| (rule.class, rule.omitted_results) = Default::default());
         let bound = promql::parse_selector(&group.matchers, &ParseOptions::default());
         if bound.is_ok_and(|bound| matchers.iter().all(|matcher| implies(&bound, matcher))) {
             group.rules.iter_mut().for_each(|rule| hide_growth(matchers, &mut rule.last_error));

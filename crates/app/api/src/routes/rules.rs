@@ -42,7 +42,7 @@ pub(crate) fn routes() -> Vec<Route> {
                 Parameter::boolean("exclude_alerts", "Whether to omit active alerts."),
                 Parameter::boolean(
                     "lint",
-                    "Whether to include the warnings and classes of rules, and the sites of groups.",
+                    "Whether to include the warnings, classes and omitted results of rules, and the sites of groups.",
                 )
                 .extension(),
                 Parameter::integer("group_limit", "The maximum number of groups per page."),
@@ -90,6 +90,7 @@ async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
         for rule in groups.iter_mut().flat_map(|group| &mut group.rules) {
             rule.warnings.clear();
             rule.class = None;
+            rule.omitted_results.clear();
         }
         groups.iter_mut().for_each(|group| (group.site_sets, group.undivided) = Default::default());
     }
@@ -255,6 +256,11 @@ impl ToJson for Rule {
             if let Some(class) = &self.class {
                 json.member("class", if class.is_on_time { "on_time" } else { "waits" });
                 json.member("classReason", &class.reason);
+            }
+            if !self.omitted_results.is_empty() {
+                json.key("omittedResults").object(|json| {
+                    self.omitted_results.iter().for_each(|(site, count)| count.write(json.key_text(site)));
+                });
             }
             if !self.last_error.is_empty() {
                 json.member("lastError", &self.last_error);

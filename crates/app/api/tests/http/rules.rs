@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::server::{Process, Server, block_on};
 
 fn record(name: &str) -> Rule {
-    Rule { name: name.to_owned(), ..Rule::default() }
+    Rule { name: name.to_owned(), omitted_results: [("eu".to_owned(), 3)].into(), ..Rule::default() }
 }
 
 fn alert(name: &str, severity: &str) -> Rule {
@@ -65,13 +65,14 @@ fn rules_are_filtered() {
 }
 
 #[test]
-fn classes_are_shown_only_on_request() {
+fn classes_and_omitted_results_are_shown_only_on_request() {
     let server = server();
     let first_rule = |query, group: usize| data(&server, query)["groups"][group]["rules"][0].clone();
     assert_eq!(first_rule("lint=true", 0)["class"], "on_time");
     assert_eq!(first_rule("lint=true", 2)["class"], "waits");
     assert_eq!(first_rule("lint=true", 2)["classReason"], "it is so");
-    assert_eq!(first_rule("", 0).get("class"), None);
+    assert_eq!(first_rule("lint=true", 0)["omittedResults"], serde_json::json!({"eu": 3}));
+    assert_eq!(["class", "omittedResults"].map(|key| first_rule("", 0).get(key).cloned()), [None, None]);
 }
 
 #[test]

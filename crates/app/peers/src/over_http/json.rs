@@ -153,6 +153,8 @@ struct RuleJson {
     alerting: Option<AlertingRule>,
     #[serde(skip)]
     class: Option<api::RuleClass>,
+    #[serde(skip)]
+    omitted_results: BTreeMap<String, u64>,
 }
 
 #[derive(Deserialize)]

@@ -164,6 +164,7 @@ fn rule_of(rule: &rules::Rule, status: &RuleStatus, findings: &[String], class: 
         last_evaluation: status.last_evaluation_ms.map(Timestamp),
         alerting,
         class: class.map(|reason| RuleClass { is_on_time: reason.is_on_time(), reason: reason.to_string() }),
+        omitted_results: status.omitted.clone(),
     }
 }
 

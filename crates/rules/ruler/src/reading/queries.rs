@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use engine::{CostLimits, Engine, Matrix, PushDown, QueryRequest, Repeated, SharedOperands, Value};
 use frontend::PastDays;
-use model::Labels;
+use model::{Labels, Matcher, TimeRange};
 use promql::Expr;
 use rules::Restriction;
-use series::{Budget, PartlyLabeled, QueryError, Queryable, Restricted, Trace};
+use series::{Budget, Hints, PartlyLabeled, QueryError, Queryable, Restricted, Select, SeriesStream, Trace};
 use stdx::{Account, ByteSize};
 use template::Sample;
 use tenant_settings::Settings;
@@ -16,6 +16,7 @@ use tenant_settings::Settings;
 use super::query_log::{EndedQuery, GroupLog};
 use super::site_labels::SiteLabels;
 use crate::failure::Failure;
+use crate::sites::PushedRecordings;
 use crate::waits::outage::Outage;
 
 /// The most memory for the repeated operands of a group.
@@ -48,6 +49,7 @@ pub(crate) struct EngineQueries {
     /// The rules of a ring read these series of its site, even if they lack its other external labels.
     pub(crate) recorded_centrally: Arc<PartlyLabeled>,
     pub(crate) site_labels: SiteLabels,
+    pub(crate) pushed_recordings: Arc<PushedRecordings>,
 }
 
 impl EngineQueries {
@@ -78,6 +80,19 @@ impl EngineQueries {
     /// The series that a range selector finds.
     pub(crate) async fn matrix(&self, selector: &str, time_ms: i64) -> Result<Matrix, Failure> {
         matrix(self.run(QueryRequest::instant(selector, time_ms), None).await?)
+    }
+
+    /// Selects only series that are pushed, and so none that a ruler has recorded. A matcher is `None` if it would list too many values.
+    pub(crate) async fn select_pushed(
+        &self,
+        matchers: [Option<Matcher>; 2],
+        range: TimeRange,
+        hints: Hints,
+    ) -> Result<SeriesStream, Failure> {
+        let matchers = matchers.into_iter().collect::<Option<_>>();
+        let matchers = matchers.ok_or_else(|| Failure::permanent("too many sites or metrics for one selector"))?;
+        let select = Select { matchers, range, hints: Hints { pushed_only: true, ..hints } };
+        Ok(self.storage.select(select, &self.engine.budget(self.memory.bytes(), Trace::default())).await?)
     }
 
     /// Evaluates an expression also while storage is known to be unavailable.
@@ -123,14 +138,13 @@ impl EngineQueries {
             write(EndedQuery { tenant, group, text: &request.text, times: request.times, outcome });
         }
         let result = result.map_err(|error| match error {
-            QueryError::Unavailable(_) => Failure::temporary(error.to_string()),
             QueryError::TooManySeries => {
                 Failure::permanent(format!("{error} (the tenant's limit max_fetched_series_per_query is {series})"))
             }
             QueryError::OverBudget { .. } if own_memory.is_some() => {
                 Failure::permanent(format!("{error} (the tenant's limit max_estimated_memory_consumption_per_query)"))
             }
-            _ => Failure::permanent(error.to_string()),
+            _ => error.into(),
         })?;
         Ok(result.value)
     }

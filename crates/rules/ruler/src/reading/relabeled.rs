@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt};
-use model::{Labels, Matcher, TimeRange};
+use model::{Labels, Matcher, TimeRange, Timestamp};
 use rules::Exported;
 use series::{
-    Aggregated, Budget, Chunk, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryFuture,
-    Queryable, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts, unsupported,
+    Aggregated, Budget, DivideRequest, Division, ExemplarQuery, History, HistoryEnd, LabelQuery, QueryError,
+    QueryFuture, Queryable, Samples, Select, Series, SeriesExemplars, SeriesStream, ShardResult, ShardWork, Texts,
+    unsupported,
 };
 
 /// Series that get the same labels become one.
@@ -54,20 +55,27 @@ impl Queryable for Relabeled {
         Box::pin(async move {
             let (own, stored): (Vec<Matcher>, Vec<Matcher>) =
                 select.matchers.iter().cloned().partition(|matcher| self.view.renames(matcher.name()));
+            let (range, is_instant) = (select.range, select.hints.range_ms == 0);
             let mut batches = self.all.select(Select { matchers: stored.into(), ..select }, &budget).await?;
             let mut charge = budget.charge(0, String::new)?;
-            // Where one series ends and the next begins, the sample of the latter wins against the staleness marker.
-            let mut joined: BTreeMap<Labels, Vec<Chunk>> = BTreeMap::new();
+            let mut joined: BTreeMap<Labels, Vec<Series>> = BTreeMap::new();
             while let Some(batch) = batches.try_next().await? {
                 let bytes: usize = batch.iter().map(Series::size_bytes).sum();
                 charge.grow(bytes as u64, || "relabeled series".to_owned())?;
-                for Series { labels, mut chunks } in batch {
+                for Series { labels, chunks } in batch {
                     if let Some(labels) = self.view.labels_of(labels, &own) {
-                        joined.entry(labels).or_default().append(&mut chunks);
+                        joined.entry(labels.clone()).or_default().push(Series { labels, chunks });
                     }
                 }
             }
-            let found: Vec<Series> = joined.into_iter().map(|(labels, chunks)| Series { labels, chunks }).collect();
+            let mut found = Vec::with_capacity(joined.len());
+            for (labels, mut parts) in joined {
+                // Range selectors skip staleness markers.
+                if is_instant && parts.len() > 1 {
+                    remove_bridged_markers(&mut parts, range)?;
+                }
+                found.push(Series { labels, chunks: parts.into_iter().flat_map(|part| part.chunks).collect() });
+            }
             let once = futures::stream::unfold((found, charge), |(found, charge)| async move {
                 (!found.is_empty()).then_some((Ok(found), (Vec::new(), charge)))
             });
@@ -99,4 +107,25 @@ impl Queryable for Relabeled {
     fn exemplars(&self, query: ExemplarQuery, budget: &Budget) -> QueryFuture<'_, Vec<SeriesExemplars>> {
         self.all.exemplars(query, budget)
     }
+}
+
+/// Removes each staleness marker of a series at whose time another of the series goes on. The marker would end the joined series.
+fn remove_bridged_markers(parts: &mut [Series], range: TimeRange) -> Result<(), QueryError> {
+    let mut is_stale_at: Vec<BTreeMap<Timestamp, bool>> = Vec::new();
+    let mut samples = Samples::new();
+    for part in &*parts {
+        part.read(range, &mut samples)?;
+        is_stale_at.push(samples.iter().map(|sample| (sample.timestamp, sample.value.is_stale())).collect());
+    }
+    let goes_on = |time: Timestamp| {
+        is_stale_at.iter().any(|part| part.range(..=time).next_back().is_some_and(|(_, is_stale)| !is_stale))
+    };
+    for (part, own) in parts.iter_mut().zip(&is_stale_at) {
+        let bridged = own.iter().filter(|(time, is_stale)| **is_stale && goes_on(**time));
+        let bridged: Vec<TimeRange> = bridged.map(|(time, _)| TimeRange::inclusive(*time, *time)).collect();
+        if !bridged.is_empty() {
+            part.delete(&bridged, range)?;
+        }
+    }
+    Ok(())
 }

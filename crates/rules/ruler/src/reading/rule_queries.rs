@@ -1,5 +1,6 @@
 //! The queries of one evaluation of a rule: its expression, and those of its templates.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use engine::{Matrix, QueryRequest};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use model::{Labels, LabelsBuilder};
+use model::{Labels, LabelsBuilder, Timestamp};
 use parking_lot::Mutex;
 use rules::{Queries, QueryFailure, Rule};
 use series::{Charge, Scoped};
@@ -17,6 +18,7 @@ use template::Sample;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
+use super::pushed_results::{self, Results};
 use super::queries::{EngineQueries, matrix, vector};
 use super::relabeled::Relabeled;
 use super::sets::{Found, SetQueries};
@@ -31,6 +33,8 @@ pub(crate) struct RuleQueries<'a> {
     set: Option<(&'a SetQueries, &'a [Subgroup])>,
     /// The result of that expression, if it was evaluated together with other subgroups.
     found: Mutex<Option<Found>>,
+    /// See [`Results::omitted`].
+    omitted: Mutex<BTreeMap<String, u64>>,
     rule: &'a Rule,
     scope: &'a Labels,
     storage_failed: AtomicBool,
@@ -44,6 +48,7 @@ impl<'a> RuleQueries<'a> {
             queries,
             set: None,
             found: Mutex::default(),
+            omitted: Mutex::default(),
             rule,
             scope,
             storage_failed: AtomicBool::new(false),
@@ -79,7 +84,15 @@ impl<'a> RuleQueries<'a> {
         let complete = |labels| if parsed.is_some() { self.with_site_labels(labels, time_ms) } else { labels };
         let complete =
             |sample: Sample| Sample { labels: self.with_ring_labels(complete(sample.labels), expression), ..sample };
-        Ok(found.into_iter().map(complete).collect())
+        let samples = found.into_iter().map(complete).collect();
+        if self.set.is_some()
+            && self.scope.is_empty()
+            && self.rule.undivided.is_none()
+            && self.rule.alerting().is_none()
+        {
+            return pushed_results::omit(self.rule, samples, Timestamp(time_ms), self.queries).await;
+        }
+        Ok(Results { samples, ..Results::default() })
     }
 
     /// Adds to a result of the rule's expression the labels that it gets from its site at a time in ms.
@@ -117,6 +130,7 @@ impl<'a> RuleQueries<'a> {
             // The other rules of the group see other labels.
             queries.operands.take_if(|_| !asked_for.is_empty());
             queries.storage = queries.site_labels.hide(hidden, queries.storage);
+            pushed_results::hide_labels(self.rule, &mut queries);
         }
         if !self.scope.is_empty() {
             queries.storage = Arc::new(Scoped {
@@ -156,6 +170,11 @@ impl<'a> RuleQueries<'a> {
         poll_fn(|context| block_in_place(|| work.as_mut().poll(context))).await
     }
 
+    /// See [`Results::omitted`].
+    pub(crate) fn take_omitted(&self) -> BTreeMap<String, u64> {
+        std::mem::take(&mut self.omitted.lock())
+    }
+
     /// Whether a query failed because storage was unavailable.
     pub(crate) fn storage_failed(&self) -> bool {
         self.storage_failed.load(Ordering::Relaxed)
@@ -179,9 +198,11 @@ impl Queries for RuleQueries<'_> {
     fn query<'a>(&'a self, expression: &'a str, time_ms: i64) -> BoxFuture<'a, Result<Vec<Sample>, QueryFailure>> {
         async move {
             let found = self.samples(expression, time_ms).await;
-            Ok(found.inspect_err(|failure| {
+            let Results { samples, omitted } = found.inspect_err(|failure| {
                 self.storage_failed.fetch_or(failure.is_temporary, Ordering::Relaxed);
-            })?)
+            })?;
+            self.omitted.lock().extend(omitted);
+            Ok(samples)
         }
         .boxed()
     }

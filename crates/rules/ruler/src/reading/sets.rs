@@ -7,8 +7,8 @@ use engine::Repeated;
 use parking_lot::Mutex;
 use rules::Rule;
 use series::Restricted;
-use template::Sample;
 
+use super::pushed_results::Results;
 use super::queries::EngineQueries;
 use crate::failure::Failure;
 use crate::groups::division::{Division, Subgroup};
@@ -17,7 +17,7 @@ use crate::groups::division::{Division, Subgroup};
 const SHARING_SETS: usize = 4;
 
 /// The result of an expression for one subgroup.
-pub(crate) type Found = Result<Vec<Sample>, Failure>;
+pub(crate) type Found = Result<Results, Failure>;
 
 /// The storage for the rules of a group at one tick.
 pub(crate) struct SetQueries {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rules::{At, Group, Rule};
 
+use super::pushed_results::Results;
 use super::rule_queries::RuleQueries;
 use super::sets::{Found, SetQueries};
 use crate::groups::division::Subgroup;
@@ -44,15 +45,26 @@ impl Sizing {
         let mut failed_sets = Vec::new();
         while let Some(set) = sets.pop() {
             match RuleQueries::for_set(queries, &set, rule, &group.scope).samples(&rule.query, at.time_ms).await {
-                Ok(samples) => {
+                Ok(Results { samples, omitted }) => {
                     let mut by_subgroup: BTreeMap<_, _> =
-                        set.iter().map(|subgroup| (subgroup.clone(), Vec::new())).collect();
+                        set.iter().map(|subgroup| (subgroup.clone(), Results::default())).collect();
                     for sample in samples {
-                        by_subgroup.entry(queries.division.subgroup_of(&sample.labels)).or_default().push(sample);
+                        by_subgroup
+                            .entry(queries.division.subgroup_of(&sample.labels))
+                            .or_default()
+                            .samples
+                            .push(sample);
+                    }
+                    for (site, count) in omitted {
+                        by_subgroup
+                            .entry(queries.division.subgroup_named(&site))
+                            .or_default()
+                            .omitted
+                            .insert(site, count);
                     }
                     debug_assert_eq!(by_subgroup.len(), set.len(), "{} preserves the label of the site", rule.query);
                     self.failing.retain(|subgroup| !by_subgroup.contains_key(subgroup));
-                    results.extend(by_subgroup.into_iter().map(|(subgroup, samples)| (subgroup, Ok(samples))));
+                    results.extend(by_subgroup.into_iter().map(|(subgroup, found)| (subgroup, Ok(found))));
                 }
                 Err(failure) if failure.is_temporary || set.len() == 1 => {
                     if !failure.is_temporary {

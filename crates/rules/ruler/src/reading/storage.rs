@@ -89,6 +89,7 @@ impl Storage {
             log: None,
             recorded_centrally: self.recorded_centrally.lock().clone(),
             site_labels: SiteLabels { labeled: self.site_labeled.lock().clone(), sites: self.sites.now() },
+            pushed_recordings: self.sites.pushed_recordings.borrow().clone(),
         }
     }
 }

@@ -441,6 +441,7 @@ impl RuleState {
         let queries = RuleQueries::for_set(input.queries, std::slice::from_ref(&self.subgroup), rule, &group.scope);
         let queries = queries.with_result(input.found).charging(self.charge.clone());
         let evaluated = queries.expanding(rule.evaluate(at, group.limit, &mut self.alerts, &context, &queries)).await;
+        self.status.omitted = queries.take_omitted();
         let kept_bytes: usize = match &evaluated {
             Ok(series) if rule.alerting().is_none() => series.iter().map(|(labels, _)| labels.size_bytes()).sum(),
             _ => self.alerts.iter().map(rules::Alert::text_bytes).sum(),

@@ -39,6 +39,11 @@ impl Outage {
         self.only_sites.lock().as_ref().zip(site).is_some_and(|(unreadable, site)| !unreadable.contains(site))
     }
 
+    /// The sites that can't be read while all others can. Otherwise there are none.
+    pub(crate) fn unreadable_sites(&self) -> BTreeSet<String> {
+        self.only_sites.lock().clone().unwrap_or_default()
+    }
+
     /// Reports that storage has failed once.
     pub(crate) fn suspect(&self) {
         self.suspected.notify_one();

@@ -13,6 +13,7 @@ mod on_call;
 mod order;
 mod outage;
 mod placement;
+mod pushed_recordings;
 mod pushing;
 mod renames;
 mod replay;

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use consensus::StateMachine;
-use distributor::{Delivery, Dropped, Outgoing, PushedSeries};
+use distributor::{Delivery, Dropped, Outgoing, PushSettings, PushedSeries};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use head::HeadLimits;
 use membership::WorkerRing;
-use model::{MatchOp, Matcher, RingName, TenantId, TimeRange};
+use model::{Labels, MatchOp, Matcher, RingName, TenantId, TimeRange, Value};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry;
@@ -36,6 +37,7 @@ pub(crate) struct FakeStorage {
     write_time: Mutex<Duration>,
     refusal: Mutex<String>,
     placement: Mutex<Option<Placement>>,
+    pushed_selections: Arc<AtomicUsize>,
 }
 
 /// A copy of the records of rulers, with a shard for each site that these records are sent to.
@@ -64,7 +66,27 @@ impl FakeStorage {
             write_time: Mutex::default(),
             refusal: Mutex::default(),
             placement: Mutex::default(),
+            pushed_selections: Arc::default(),
         })
+    }
+
+    /// Stores samples as a receiver does.
+    pub(crate) fn push_samples(&self, tenant: &TenantId, time_ms: i64, samples: &[(Labels, f64)]) {
+        let mut batch = record::PushedBatch::default();
+        for (labels, value) in samples {
+            batch.begin(labels.borrowed());
+            batch.add_sample(time_ms, Value::Float(*value), 0);
+        }
+        let mut encoded = distributor::samples_of_claim(tenant, batch.iter(), PushSettings::default()).unwrap();
+        record::add_labels(&mut encoded, 0..samples.len() as u32, |at| batch.get(at as usize).labels);
+        let record = Some(entry::record::Record::Samples(encoded));
+        let record = entry::Record { tenant: tenant.to_string(), record, ..entry::Record::default() };
+        assert_eq!(apply(&mut self.shard.lock(), vec![record]).outcome(), entry::Outcome::Stored);
+    }
+
+    /// How many selections have asked only for pushed series of other metrics than `up`.
+    pub(crate) fn pushed_selections(&self) -> usize {
+        self.pushed_selections.load(Ordering::Relaxed)
     }
 
     /// Begins to collect what [`Self::placed_sites`] returns, for this label of sites.
@@ -122,6 +144,7 @@ impl FakeStorage {
             write_time: Mutex::default(),
             refusal: Mutex::default(),
             placement: Mutex::default(),
+            pushed_selections: self.pushed_selections.clone(),
         })
     }
 
@@ -190,6 +213,14 @@ impl SeriesSource for FakeStorage {
                 return Err(QueryError::Unavailable("the bucket does not answer".to_owned()));
             }
             let mut selection = self.shard.lock().view().select(&self.tenant, &select.matchers, select.range);
+            // A pushing `Site` writes its `up` in rows.
+            if select.hints.pushed_only && !select.matchers.contains(&Matcher::equal("__name__", "up")) {
+                self.pushed_selections.fetch_add(1, Ordering::Relaxed);
+                selection = selection.pushed_only();
+            }
+            if select.hints.newest_only {
+                selection = selection.newest_only();
+            }
             let series: Vec<Series> = selection.next_batch(usize::MAX).unwrap();
             let batches = if series.is_empty() { Vec::new() } else { vec![Ok(series)] };
             Ok(stream::iter(batches).boxed())

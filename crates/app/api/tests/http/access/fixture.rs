@@ -252,7 +252,13 @@ fn filled() -> Process {
     targets.dropped_counts.insert(HIDDEN.to_owned(), 1);
     targets.warnings.push(HIDDEN.to_owned());
     let alerting = Some(AlertingRule { state: AlertState::Firing, alerts: Some(alerts), ..AlertingRule::default() });
-    rules.push(Rule { query: "up".to_owned(), warnings: vec![HIDDEN.to_owned()], alerting, ..Rule::default() });
+    rules.push(Rule {
+        query: "up".to_owned(),
+        warnings: vec![HIDDEN.to_owned()],
+        omitted_results: [(HIDDEN.to_owned(), 1)].into(),
+        alerting,
+        ..Rule::default()
+    });
     let foreign = RuleGroup { name: HIDDEN.to_owned(), rules: vec![rules[1].clone()], ..RuleGroup::default() };
     Process {
         storage: Arc::new(storage),

@@ -28,6 +28,7 @@ fn add_rule(known: &mut Rule, other: Rule) {
     if known.warnings.is_empty() {
         known.warnings = other.warnings;
     }
+    known.omitted_results.extend(other.omitted_results);
     known.evaluation_time = known.evaluation_time.max(other.evaluation_time);
     known.last_evaluation = known.last_evaluation.max(other.last_evaluation);
     let (Some(known), Some(other)) = (&mut known.alerting, other.alerting) else { return };
