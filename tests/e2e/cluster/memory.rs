@@ -65,7 +65,7 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
         cluster.wait_for_more_scrapes(2 * TARGETS);
         heads_stay_small(&cluster, stored(&cluster));
     }
-    monitor.wait_for_alerts(&["RingwoodMemoryBudgetReached"]);
+    monitor.wait_for_alerts(&["RingwoodSeriesExploding"]);
     drop(monitor);
     check(&cluster, &fleet);
     let crowded = resident(&cluster);

@@ -100,7 +100,7 @@ impl Metrics {
             series: gauge("ingester_series", "Series in memory in all shards."),
             memory_bytes: gauge(
                 "ingester_head_memory_bytes",
-                "Memory that counts against the limit of the heads: at least 600 bytes for each series, and what refused series would take.",
+                "Memory that counts against the limit of the heads: what their series are charged, or what they take if that is more.",
             ),
             memory_limit_bytes: gauge(
                 "ingester_head_memory_limit_bytes",

@@ -56,5 +56,5 @@ fn only_the_culprit_is_reported_until_the_reserve_is_used_up() {
         let (status, _) = post_with(port, "/write", &[("X-Scope-OrgID", &tenants.next()?)], lines.as_bytes())?;
         (status == 400).then_some(())
     });
-    monitor.wait_for_alerts(&["RingwoodSeriesRefused"]);
+    monitor.wait_for_alerts(&["RingwoodSeriesRefused", "RingwoodMemoryBudgetReached"]);
 }

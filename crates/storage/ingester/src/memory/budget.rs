@@ -18,7 +18,7 @@ use self::estimate::{SeriesByShard, estimated_growth};
 
 pub(crate) use meta::SERIES_BYTES;
 
-/// Refused series count as needed for this time, which outlasts the usual intervals of scrapes.
+/// A refusal is logged if there was none for this time, which outlasts the usual intervals of scrapes.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
 /// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
 const RELIEF_MEMORY: Duration = Duration::from_secs(600);
@@ -177,8 +177,8 @@ struct State {
     neighbours: BTreeMap<NodeId, Neighbour>,
     /// The shards of each other node, by the shard map.
     shards_of_others: BTreeMap<NodeId, BTreeSet<ShardId>>,
-    /// What the last refused record would have taken, and when it was refused.
-    refused: Option<(u64, Instant)>,
+    /// When this node has last refused series.
+    refused_at: Option<Instant>,
     /// The lines at which series were refused since there was last room, each with the replicas of the refusing shard.
     awaited: BTreeSet<(Line, Vec<NodeId>)>,
     /// When there was last room again after a refusal.
@@ -344,15 +344,6 @@ impl MemoryBudget {
         self.state.lock().last_handover()
     }
 
-    /// The number that is compared with the limit. Refused series raise it to the limit at most.
-    pub(crate) fn charged_bytes(&self) -> u64 {
-        let state = self.state.lock();
-        let admitted_bytes = state.own_fill().needed_bytes.saturating_add(state.reserved_bytes);
-        let refused = state.refused.filter(|(_, at)| self.clock.now() < *at + REFUSAL_MEMORY);
-        let refused_bytes = refused.map_or(0, |(bytes, _)| bytes);
-        admitted_bytes.saturating_add(refused_bytes).min(state.limit_bytes).max(admitted_bytes)
-    }
-
     /// The room of a shard whose replicas are on some nodes.
     pub(crate) fn room(&self, nodes: &[NodeId]) -> Room {
         self.state.lock().room(nodes, self.clock.now())
@@ -384,19 +375,15 @@ impl MemoryBudget {
         Some(Reservation { budget: self.clone(), series, bytes, excess_bytes: 0 })
     }
 
-    /// Notes the memory that refused series would have taken.
-    pub(crate) fn note_refused(&self, bytes: u64) {
+    /// Notes that a shard with replicas on some nodes has refused series at a line, so that it asks for them when there is room.
+    pub(crate) fn await_room(&self, line: Line, nodes: &[NodeId]) {
         let now = self.clock.now();
         let mut state = self.state.lock();
-        if state.refused.replace((bytes, now)).is_none_or(|(_, last)| now >= last + REFUSAL_MEMORY) {
+        state.awaited.insert((line, nodes.to_vec()));
+        if state.refused_at.replace(now).is_none_or(|last| now >= last + REFUSAL_MEMORY) {
             let Fill { needed_bytes, limit_bytes } = state.own_fill();
             tracing::warn!(needed_bytes, limit_bytes, "the heads lack memory for new series");
         }
-    }
-
-    /// Notes that a shard with replicas on some nodes has refused series at a line, so that it asks for them when there is room.
-    pub(crate) fn await_room(&self, line: Line, nodes: &[NodeId]) {
-        self.state.lock().awaited.insert((line, nodes.to_vec()));
     }
 
     /// Looks whether there is room again where series were refused.
@@ -407,7 +394,6 @@ impl MemoryBudget {
         awaited.retain(|(line, nodes)| state.room(nodes, self.clock.now()).estimated_fill.has_reached(*line));
         if awaited.len() < count {
             state.relieved_at = Some(Timestamp(self.clock.wall_ms()));
-            state.refused.take_if(|_| awaited.is_empty());
         }
         state.awaited = awaited;
     }

@@ -151,8 +151,9 @@ impl Heartbeats {
         let received = self.receiving.taken_bytes();
         metrics.received_bytes.inc_by(received.saturating_sub(metrics.received_bytes.get()));
         metrics.receiving_limit.set(i64::try_from(self.receives_bytes_per_second()).unwrap_or(i64::MAX));
-        metrics.memory_bytes.set(i64::try_from(replicas.budget().charged_bytes()).unwrap_or(i64::MAX));
-        metrics.memory_limit_bytes.set(i64::try_from(replicas.budget().own_fill().limit_bytes).unwrap_or(i64::MAX));
+        let Fill { needed_bytes, limit_bytes } = replicas.budget().own_fill();
+        metrics.memory_bytes.set(i64::try_from(needed_bytes).unwrap_or(i64::MAX));
+        metrics.memory_limit_bytes.set(i64::try_from(limit_bytes).unwrap_or(i64::MAX));
         metrics.damaged_shards.set(replicas.damage().all().len() as i64);
         metrics.clock_offset_seconds.set(self.time.own_ahead_seconds());
         let state = self.client.state();

@@ -185,7 +185,6 @@ async fn admit_under_pressure(
         reports.update_culprits(&tracker);
         let mut refusals = Vec::new();
         for (line, reason, positions) in decision.refusals {
-            budget.note_refused(decision.refused_bytes);
             // Once there is room below this line again, the shard asks the senders for the refused series.
             budget.await_room(line, &nodes);
             refusals.push(record::encode_refusal(reason, &positions));

@@ -118,21 +118,16 @@ async fn a_neighbour_whose_report_is_overdue_is_assumed_to_grow_in_the_shards_th
     assert_eq!((for_culprit(), budget.relieved_at().is_some()), (400, true));
 }
 
-#[tokio::test(start_paused = true)]
-async fn refused_series_raise_the_charge_until_there_is_room_for_them() {
+#[tokio::test]
+async fn refused_series_do_not_fill_the_heads_and_are_asked_for_when_there_is_room() {
     let (budget, series) = budget(0);
     series.all.store(900, Ordering::Relaxed);
-    budget.note_refused(5000 * SERIES_BYTES);
     budget.await_room(Line::Reserve, &[]);
     budget.check_relief();
-    assert_eq!((budget.charged_bytes(), budget.relieved_at()), (1000 * SERIES_BYTES, None));
+    assert_eq!((budget.own_fill().needed_bytes, budget.relieved_at()), (900 * SERIES_BYTES, None));
     series.all.store(300, Ordering::Relaxed);
     budget.check_relief();
-    assert_eq!((budget.charged_bytes(), budget.relieved_at().is_some()), (300 * SERIES_BYTES, true));
-
-    budget.note_refused(5000 * SERIES_BYTES);
-    tokio::time::advance(REFUSAL_MEMORY).await;
-    assert_eq!(budget.charged_bytes(), 300 * SERIES_BYTES, "the sender has given up");
+    assert!(budget.relieved_at().is_some());
 }
 
 #[tokio::test]

@@ -47,7 +47,6 @@ pub(crate) struct Offer<'a> {
 pub(crate) struct Decision {
     pub(crate) admitted_series: u64,
     pub(crate) admitted_bytes: u64,
-    pub(crate) refused_bytes: u64,
     /// Each line at which series were refused, with the reason and the ascending positions of the series.
     pub(crate) refusals: Vec<(Line, String, Vec<u32>)>,
     /// The admitted series count as growth for as long as this exists, even if no census has found them yet.
@@ -266,7 +265,6 @@ impl Tracker {
                     episode.admitted.insert(series.hash, Admitted { leaf: series.leaf, bytes, pending });
                 }
             } else {
-                decision.refused_bytes += bytes;
                 refused.entry((line, culprit)).or_default().push(series.series.position);
                 sketch.add(series.hash, || example(offer, &series));
             }
