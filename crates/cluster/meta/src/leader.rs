@@ -51,7 +51,6 @@ use crate::placement::{self, Trend};
 use heartbeats::Heartbeat;
 
 pub(crate) use extension::Extension;
-pub use pressure::SERIES_BYTES;
 pub(crate) use site_hints::HINTS_LEASE;
 pub use slots::GiveSlot;
 pub use tenants::{GiveTenant, TenantSizing};

@@ -59,9 +59,7 @@ mod time;
 pub use bootstrap::{Bootstrap, BootstrapError};
 pub use expected::{EXPECTED, activity_id, forget, kind_name};
 pub use identity::{Identity, IdentityError, IdentityFile};
-pub use leader::{
-    ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, SERIES_BYTES, ShardSteps, TenantSizing,
-};
+pub use leader::{ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, ShardSteps, TenantSizing};
 pub use machine::{MetaMachine, MetaView};
 pub use service::shared_state::PUSHING_SITES;
 pub use service::{FirstMembers, MetaService};

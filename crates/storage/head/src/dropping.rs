@@ -8,8 +8,10 @@ pub(crate) mod legacy;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use index::RoaringBitmap;
+use model::Timestamp;
 
 use self::criteria::Dropping;
 use crate::encoding::granule::Granule;
@@ -18,6 +20,9 @@ use crate::store::places::Place;
 use crate::store::series_store::SeriesStore;
 use crate::store::target::Target;
 use crate::tenant::TenantHead;
+
+/// A standalone series without open samples is charged only for its labels if it is this far behind its tenant.
+const SILENCE: Duration = Duration::from_secs(20 * 60);
 
 /// Drops old granules, and series and targets that are empty then.
 pub(crate) fn drop_data(head: &mut TenantHead, dropping: &Dropping<'_>) {
@@ -28,6 +33,7 @@ pub(crate) fn drop_data(head: &mut TenantHead, dropping: &Dropping<'_>) {
     for at in 0..head.store.targets.len() as u32 {
         drop_from_target(head, at, dropping);
     }
+    lower_charges_of_ended_series(&mut head.store);
     // After all targets, because another one may have had the last series with a pair.
     for at in 0..head.store.targets.len() {
         if head.store.targets[at].as_ref().is_some_and(|target| target.members.has_forgotten_pairs(&head.store.index)) {
@@ -51,6 +57,30 @@ pub(crate) fn drop_data(head: &mut TenantHead, dropping: &Dropping<'_>) {
         .filter(|(_, families)| used.contains(&(Arc::as_ptr(families).cast::<()>() as usize)))
         .map(|(hash, families)| (*hash, families.clone()))
         .collect();
+}
+
+/// Ends the charges for the samples of series that get none any more. Such series stay in the head for hours, but their samples are in
+/// files.
+fn lower_charges_of_ended_series(store: &mut SeriesStore) {
+    if store.charges.extra_units() == 0 {
+        return;
+    }
+    let silent_before = Timestamp(store.newest.unwrap_or(i64::MIN)).saturating_sub(SILENCE);
+    for series in store.standalone.iter().filter(|series| series.oldest_open().is_none()) {
+        if series.last().is_some_and(|last| Timestamp(last.time) < silent_before) {
+            store.charges.forget_samples(series.id());
+        }
+    }
+    for at in 0..store.targets.len() {
+        let Some(target) = store.targets.get_mut(at).and_then(Option::as_mut) else { continue };
+        let extra_units = store.charges.extra_units();
+        for member in target.members.dormant.keys() {
+            store.charges.forget_samples(target.members.series[*member as usize]);
+        }
+        let freed_units = u32::try_from(extra_units - store.charges.extra_units()).unwrap_or(u32::MAX);
+        let target = Arc::make_mut(target);
+        target.split_off = target.split_off.saturating_sub(freed_units);
+    }
 }
 
 /// Drops the old granules of a standalone series, and the series itself if it was pushed and is empty then.
@@ -95,10 +125,11 @@ fn drop_from_target(head: &mut TenantHead, at: u32, dropping: &Dropping<'_>) {
     let dormant = target.members.dormant.iter();
     let over: Vec<u32> = dormant.filter(|(member, last)| is_over(**member, **last)).map(|(at, _)| *at).collect();
     if !over.is_empty() {
-        target.split_off = target.split_off.saturating_sub(over.len() as u32);
         // Their ids may be reused by series with other start timestamps and totals.
         let gone: BTreeSet<u32> = over.iter().map(|member| target.members.series[*member as usize]).collect();
         target.starts = target.starts.without(&gone);
+        let units = gone.iter().map(|series| head.store.charges.of(*series).units());
+        target.split_off = units.fold(target.split_off, u32::saturating_sub);
         if let Some(totals) = &mut target.totals {
             totals.remove(&gone);
         }
@@ -132,6 +163,7 @@ fn drop_from_target(head: &mut TenantHead, at: u32, dropping: &Dropping<'_>) {
 /// Frees the id of a removed series, so that a new series may get it.
 fn free_id(head: &mut TenantHead, series: u32) {
     head.store.places.set(series, Place::Free);
+    head.store.charges.remove(series);
     head.quota.forget(series);
     head.store.free_series.push_back(series);
 }

@@ -66,6 +66,8 @@ pub struct Head {
     removed_series: u64,
     /// The sum of [`crate::store::target::Target::split_off`]. It is not saved.
     split_off_series: u64,
+    /// See [`Self::charges_version`]. It is not saved.
+    charges_version: u64,
     position: LogPosition,
 }
 
@@ -103,8 +105,8 @@ impl Head {
         }
     }
 
-    /// About how many of the series are only kept for their samples from before a split, because other parts of their targets continue
-    /// them. Cheap. After a snapshot was loaded, those from before it are missing.
+    /// The part of [`Self::charged_units`] for series that are only kept for their samples from before a split, because other parts of
+    /// their targets continue them. It is an estimate, and cheap.
     pub fn split_off_series(&self) -> u64 {
         self.split_off_series
     }
@@ -112,6 +114,16 @@ impl Head {
     /// The number of series. Cheap.
     pub fn series_count(&self) -> u64 {
         self.tenants.values().map(|tenant| tenant.store.index.len()).sum()
+    }
+
+    /// What the series count against the limit of the heads, in units of [`capacity::SERIES_BYTES`]. Visits each tenant.
+    pub fn charged_units(&self) -> u64 {
+        self.tenants.values().map(|tenant| tenant.store.index.len() + tenant.store.charges.extra_units()).sum()
+    }
+
+    /// A number that changes when an append raises the charge of a series, as a histogram with more buckets does. Cheap.
+    pub fn charges_version(&self) -> u64 {
+        self.charges_version
     }
 
     /// Announces the log entry that is applied next. It `only_appends` if it changes samples in no other way.
@@ -130,7 +142,9 @@ impl Head {
     fn with_tenant<R>(&mut self, tenant: &TenantId, change: impl FnOnce(&mut TenantHead, &mut Closed<'_>) -> R) -> R {
         let mut closed = Closed::new(&mut self.granules, tenant);
         let head = Arc::make_mut(self.tenants.entry(tenant.clone()).or_default());
+        let extra_units = head.store.charges.extra_units();
         let result = change(head, &mut closed);
+        self.charges_version += u64::from(head.store.charges.extra_units() != extra_units);
         head.store.uncut.extend(closed.into_added());
         head.store.writes.finish(self.position.applied);
         result

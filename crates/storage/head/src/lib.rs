@@ -46,6 +46,7 @@ mod head;
 
 pub use admission::candidate::{NewSeries, SeriesKind};
 pub use admission::matchers::{InvalidMatcher, matcher_to_proto, matchers_from_proto};
+pub use admission::new_series::{DefinedSeries, defined_series};
 pub use admission::quota::Demand;
 pub use election::Forecast;
 pub use encoding::error::SegmentError;

@@ -6,6 +6,7 @@
 //!
 //! This layer stores whatever series it is given. The layers above it decide which series are admitted.
 
+pub(crate) mod charges;
 pub(crate) mod future;
 pub(crate) mod layout;
 pub(crate) mod members;

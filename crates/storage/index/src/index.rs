@@ -61,10 +61,16 @@ impl Index {
 
     fn add_pair(&mut self, name: &str, value: &str) -> PairId {
         let hash = self.hasher.hash_one((name, value));
-        let name: ArcStr = self.labels.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
+        let name: ArcStr = match self.labels.get_key_value(name) {
+            Some((name, _)) => name.clone(),
+            None => {
+                self.text_bytes += Self::name_bytes(name);
+                name.into()
+            }
+        };
         let value: ArcStr = value.into();
         let id = self.new_id(Pair { name: name.clone(), value: value.clone() });
-        self.text_bytes += value.len();
+        self.text_bytes += Self::pair_bytes(&value);
         self.by_hash.insert(hash, id.0);
         self.labels.entry(name).or_default().insert(value, id);
         id
@@ -83,6 +89,11 @@ impl Index {
     #[inline]
     pub fn pair(&self, id: PairId) -> &Pair {
         self.pairs[id.0 as usize].as_ref().expect("the id is in use")
+    }
+
+    /// Whether the index has a pair with this name.
+    pub fn has_name(&self, name: &str) -> bool {
+        self.labels.contains_key(name)
     }
 
     /// Whether an id is in use.
@@ -124,11 +135,20 @@ impl Index {
         self.pairs.len() - self.free.len()
     }
 
-    /// The approximate size in memory of all label pairs, without postings.
+    /// The approximate size in memory of all names and label pairs, without postings.
     pub fn text_bytes(&self) -> usize {
-        /// A reference-counted string, its node in a tree and its entry in the list of pairs.
-        const PER_PAIR: usize = 110;
-        self.text_bytes + self.pair_count() * PER_PAIR
+        self.text_bytes
+    }
+
+    /// What a new pair with this value adds to [`Self::text_bytes`]: a reference-counted string, its place in a tree, and its entry in
+    /// the list of pairs.
+    pub fn pair_bytes(value: &str) -> usize {
+        110 + value.len()
+    }
+
+    /// What the first pair with this name adds in addition: a reference-counted string, and the root of the tree of its values.
+    pub fn name_bytes(name: &str) -> usize {
+        360 + name.len()
     }
 
     /// The approximate size in memory of the postings of all label pairs.
@@ -174,13 +194,14 @@ impl Index {
     fn forget(&mut self, id: PairId) {
         let place = self.pairs.get_mut(id.0 as usize).expect("the id is in use");
         let pair = place.take().expect("the id is in use");
-        self.text_bytes -= pair.value.len();
+        self.text_bytes -= Self::pair_bytes(&pair.value);
         self.free.push_back(id);
         self.by_hash.remove(self.hasher.hash_one((&*pair.name, &*pair.value)), id.0);
         if let Some(values) = self.labels.get_mut(&pair.name) {
             values.remove(&pair.value);
             if values.is_empty() {
                 self.labels.remove(&pair.name);
+                self.text_bytes -= Self::name_bytes(&pair.name);
             }
         }
     }

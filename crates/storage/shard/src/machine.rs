@@ -31,7 +31,8 @@ pub struct ShardMachine {
     counts: Arc<SeriesCounts>,
 }
 
-/// The series of a shard after its last applied entry. They can be read while the next entry is being applied.
+/// The series of a shard after its last applied entry, each counted by its charge: see [`Head::charged_units`]. The numbers can be read
+/// while the next entry is being applied.
 #[derive(Debug, Default)]
 pub struct SeriesCounts {
     /// All series.
@@ -93,7 +94,7 @@ impl ShardMachine {
     }
 
     fn count_series(&self) {
-        self.counts.all.store(self.head.series_count(), Ordering::Relaxed);
+        self.counts.all.store(self.head.charged_units(), Ordering::Relaxed);
         self.counts.split_off.store(self.head.split_off_series(), Ordering::Relaxed);
         self.counts.last_handover.store(self.head.last_handover(), Ordering::Relaxed);
     }
@@ -201,17 +202,19 @@ impl StateMachine for ShardMachine {
         let records = match entry::Entry::decode(command) {
             Ok(entry::Entry { entry: Some(command) }) => {
                 let series_before = self.counts.all.load(Ordering::Relaxed);
+                let charges_version = self.head.charges_version();
                 let answers = self.command(log_index, &command);
                 // Counting visits each tenant, so a batch without new series is spared.
                 let has_split = self.head.split_off_series() != self.counts.split_off.load(Ordering::Relaxed);
                 if !matches!(command, Command::Batch(_))
                     || has_split
+                    || self.head.charges_version() != charges_version
                     || answers.iter().any(|answer| answer.new_series > 0)
                 {
                     self.count_series();
                 }
                 if matches!(command, Command::Adopt(_) | Command::ResizeTenant(_) | Command::PlaceSites(_)) {
-                    let adopted = self.head.series_count().saturating_sub(series_before);
+                    let adopted = self.head.charged_units().saturating_sub(series_before);
                     self.counts.adopted.fetch_add(adopted, Ordering::Release);
                 }
                 answers

@@ -10,6 +10,8 @@ use stdx::Clock;
 
 /// The heads have room for this many series. Ingesters charge 600 bytes for a series.
 const CAPACITY: u32 = 1000;
+/// What the two shards are charged in addition for the names of their labels.
+const NAME_BYTES: u64 = 4 * 600;
 const TARGET_SERIES: u32 = 10;
 const RESTARTS: usize = 8;
 const LIMIT: Duration = Duration::from_secs(10);
@@ -63,7 +65,7 @@ impl PressedIngester {
         let clock = virtual_clock(1_790_000_000_000);
         let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
         let mut world = World::new(&["a"], params, clock.clone());
-        world.memory_limit_bytes = u64::from(CAPACITY) * 600;
+        world.memory_limit_bytes = u64::from(CAPACITY) * 600 + NAME_BYTES;
         let node = world.start("a").await;
         let mut sender =
             Sender { outsider: world.outsider(), clock: clock.clone(), numbers: 0.., jobs: 10, stored_series: 0 };

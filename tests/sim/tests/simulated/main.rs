@@ -3,6 +3,7 @@
 mod acked;
 mod crash_loops;
 mod extras;
+mod full_heads;
 mod gateways;
 mod idle;
 mod meta;

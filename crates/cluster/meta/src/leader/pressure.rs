@@ -2,17 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use capacity::SERIES_BYTES;
 use model::{NodeId, ShardId};
 use proto::meta::{HeartbeatRequest, ReplicaStatus};
 use proto::pressure::HeadPressure;
 use ring::ShardMap;
 
 use super::{LEASE, Leader, LeaderObservations};
-
-/// What an ingester charges for a series at least: its labels, its index entry, and its samples until they are in a file.
-///
-/// A new series takes less at first. Counted by that, more series would be admitted than have room for their samples.
-pub const SERIES_BYTES: u64 = 600;
 
 impl Leader {
     /// How full the heads of the ingesters are that share a shard with the sender of a heartbeat.

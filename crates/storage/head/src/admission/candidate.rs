@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use capacity::Charge;
 use model::{Labels, LabelsRef, METRIC_NAME};
 use record::{LayoutDefinition, REPORT_SERIES, RecordLimits, RecordResult, ScrapeKind, ScrapeRow};
 
@@ -52,6 +53,8 @@ pub struct NewSeries {
     pub labels: Labels,
     /// Which exception applies to the series.
     pub kind: SeriesKind,
+    /// What the series will count against the limit of the heads, if the earlier series of its record are admitted.
+    pub charge: Charge,
 }
 
 impl Candidate<'_> {
@@ -73,9 +76,9 @@ impl Candidate<'_> {
     }
 
     /// Describes a new series for the leader, which judges the memory. `None` if the series was only released.
-    pub(crate) fn to_new_series(self, limits: &RecordLimits) -> Option<NewSeries> {
+    pub(crate) fn to_new_series(self, charge: Charge, limits: &RecordLimits) -> Option<NewSeries> {
         let labels = self.labels();
-        Some(NewSeries { position: self.position?, kind: self.kind(&labels, limits), labels })
+        Some(NewSeries { position: self.position?, kind: self.kind(&labels, limits), labels, charge })
     }
 }
 

@@ -1,9 +1,62 @@
-//! Finds the series that a record would add, so that the leader of a shard can judge their memory before it proposes the record.
+//! Finds the series that a record would add, and their charges, so that the leader of a shard can judge their memory before it proposes
+//! the record.
 
-use record::{Fingerprint, LayoutChange, PushedBatch, RecordLimits, ScrapeKind, ScrapeRow};
+use std::collections::HashSet;
+
+use capacity::{SERIES_BYTES, SampleShape, SeriesShape, charge};
+use foldhash::fast::RandomState;
+use index::Index;
+use model::Labels;
+use proto::entry::Record;
+use proto::entry::record::Record as Body;
+use record::{Fingerprint, LayoutChange, PushedBatch, PushedRef, RecordLimits, ScrapeKind, ScrapeRow, StartUse};
 
 use super::candidate::{Candidate, NewSeries, Origin, candidates, slots_with_values};
+use crate::encoding::histogram::histogram_shape;
+use crate::encoding::sample::sample_shape;
+use crate::store::charges::shape_of_labels;
 use crate::store::series_store::SeriesStore;
+use crate::store::target::Target;
+
+/// The series whose labels are in a record. Any of them may be new.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DefinedSeries {
+    /// The number of the series.
+    pub count: u64,
+    /// A rough estimate of their charges. It is too low for series with many labels whose values are new.
+    pub bytes: u64,
+}
+
+/// Estimates the series that a record defines, without decoding their labels.
+pub fn defined_series(record: &Record) -> DefinedSeries {
+    let (definition, histograms, histogram_count) = match &record.record {
+        Some(Body::Scrape(scrape)) => {
+            let definition = scrape.definition.as_ref().or_else(|| scrape.delta.as_ref()?.appended.as_ref());
+            (definition, &scrape.histograms, scrape.histogram_slots.len())
+        }
+        Some(Body::Samples(samples)) if samples.series.is_some() => {
+            let count = samples.histogram_counts.iter().map(|count| *count as usize).sum();
+            (samples.series.as_ref(), &samples.histograms, count)
+        }
+        _ => return DefinedSeries::default(),
+    };
+    let Some(definition) = definition.filter(|it| it.series_count > 0) else { return DefinedSeries::default() };
+    let count = u64::from(definition.series_count);
+    let label_bytes = record::defined_label_bytes(definition).max(count * SERIES_BYTES);
+    DefinedSeries { count, bytes: label_bytes.saturating_add(largest_charges(histograms, histogram_count, count)) }
+}
+
+/// The bytes that are charged for the `most` largest histograms of a column. A shard stores nothing of a malformed column.
+fn largest_charges(column: &[u8], count: usize, most: u64) -> u64 {
+    let mut histograms = Vec::new();
+    if count > chunk::MAX_ROWS || chunk::histograms::decode(column, count, &mut histograms).is_err() {
+        return 0;
+    }
+    let shapes = histograms.iter().map(|it| SeriesShape { samples: histogram_shape(it), ..SeriesShape::default() });
+    let mut charges: Vec<u64> = shapes.map(|shape| charge(shape).bytes()).collect();
+    charges.sort_unstable();
+    charges.iter().rev().take(most as usize).sum()
+}
 
 /// The series that a scrape would add to the head if no limit refused them, in the order of the scrape's definition.
 pub(crate) fn new_scraped_series(store: Option<&SeriesStore>, row: &ScrapeRow<'_>) -> Vec<NewSeries> {
@@ -14,30 +67,85 @@ pub(crate) fn new_scraped_series(store: Option<&SeriesStore>, row: &ScrapeRow<'_
         // A sender appends only series that have values.
         LayoutChange::Delta { appended, .. } => (appended, None),
     };
-    let found = store.and_then(|store| {
-        let target = store.targets[*store.by_target.get(&(row.target, row.part))? as usize].as_ref()?;
-        Some(target.members.find_defined(definition, &store.index))
-    });
+    let target =
+        store.and_then(|store| store.targets[*store.by_target.get(&(row.target, row.part))? as usize].as_deref());
+    let found = store.zip(target).map(|(store, target)| target.members.find_defined(definition, &store.index));
     let is_new = |at: usize| {
         found.as_ref().is_none_or(|found| found[at].is_none())
             && with_values.as_ref().is_none_or(|slots| slots.contains(at))
     };
+    let first_slot = first_defined_slot(target, row);
+    let samples_of = |at: usize| {
+        let place = row.histograms.binary_search_by_key(&(first_slot + at), |(slot, _)| *slot as usize);
+        place.map_or(SampleShape::Float, |place| histogram_shape(&row.histograms[place].1))
+    };
+    let mut growth = IndexGrowth::new(store);
     let new = candidates(definition, Origin::Scraped).enumerate().filter(|(at, _)| is_new(*at));
-    new.filter_map(|(_, series)| series.to_new_series(&row.limits)).collect()
+    new.filter_map(|(at, series)| series.to_new_series(charge(growth.add(series, samples_of(at))), &row.limits))
+        .collect()
+}
+
+/// The slot of the first series that a row defines. The series of a delta follow those that the delta keeps of its base.
+fn first_defined_slot(target: Option<&Target>, row: &ScrapeRow<'_>) -> usize {
+    let LayoutChange::Delta { base, removed, appended } = &row.change else { return 0 };
+    match target.and_then(|target| target.layouts.iter().find(|layout| layout.hash == *base)) {
+        Some(base) => base.slots.len().saturating_sub(removed.len()),
+        // The base may be in an entry that is not applied yet. The row is assumed to end with a histogram, which overlooks no new one.
+        None => row.histograms.last().map_or(0, |(slot, _)| (*slot as usize + 1).saturating_sub(appended.series.len())),
+    }
 }
 
 /// The series that pushed samples would add to the head if no limit refused them, in their order.
-pub(crate) fn new_pushed_series(store: Option<&SeriesStore>, pushed: &PushedBatch) -> Vec<NewSeries> {
+pub(crate) fn new_pushed_series(
+    store: Option<&SeriesStore>,
+    pushed: &PushedBatch,
+    start_use: StartUse,
+) -> Vec<NewSeries> {
     let limits = RecordLimits::default();
     // A series without labels is named by its place in the head.
     let labeled = (0..).zip(pushed.iter()).filter(|(_, series)| !series.labels.is_empty());
     let new = labeled
         .filter(|(_, series)| store.is_none_or(|store| store.find_pushed(Fingerprint::of(series.labels)).is_none()));
-    let new = new.map(|(position, series)| Candidate {
-        common: None,
-        own: series.labels,
-        origin: Origin::Pushed,
-        position: Some(position),
-    });
-    new.filter_map(|series| series.to_new_series(&limits)).collect()
+    let mut growth = IndexGrowth::new(store);
+    new.filter_map(|(position, series)| {
+        let candidate =
+            Candidate { common: None, own: series.labels, origin: Origin::Pushed, position: Some(position) };
+        candidate.to_new_series(charge(growth.add(candidate, largest_sample(series, start_use))), &limits)
+    })
+    .collect()
+}
+
+fn largest_sample(series: PushedRef<'_>, start_use: StartUse) -> SampleShape {
+    let keeps_starts = start_use != StartUse::Zero;
+    let shapes = series.samples_with_starts().map(|(_, value, start)| sample_shape(value, keeps_starts && start != 0));
+    shapes.max().unwrap_or_default()
+}
+
+/// The names and label pairs that the new series of one record would add to an index.
+struct IndexGrowth<'a> {
+    index: Option<&'a Index>,
+    names: HashSet<&'a str, RandomState>,
+    pairs: HashSet<(&'a str, &'a str), RandomState>,
+}
+
+impl<'a> IndexGrowth<'a> {
+    fn new(store: Option<&'a SeriesStore>) -> Self {
+        Self { index: store.map(|store| &store.index), names: HashSet::default(), pairs: HashSet::default() }
+    }
+
+    /// Adds the next series of the record, and returns its shape.
+    fn add(&mut self, series: Candidate<'a>, samples: SampleShape) -> SeriesShape {
+        let (mut label_count, mut index_bytes) = (0, 0);
+        for (name, value) in series.common.into_iter().flat_map(Labels::iter).chain(series.own.iter()) {
+            label_count += 1;
+            if self.index.is_some_and(|index| index.find(name, value).is_some()) || !self.pairs.insert((name, value)) {
+                continue;
+            }
+            index_bytes += Index::pair_bytes(value);
+            if self.names.insert(name) && !self.index.is_some_and(|index| index.has_name(name)) {
+                index_bytes += Index::name_bytes(name);
+            }
+        }
+        SeriesShape { samples, ..shape_of_labels(label_count, index_bytes) }
+    }
 }

@@ -1,5 +1,6 @@
 //! Which histograms can be stored and added, and how large they are.
 
+use capacity::SampleShape;
 use model::{Histogram, Span, is_stale};
 
 /// The most buckets, spans and bounds of a histogram, in total: a granule of 128 histograms must fit into a chunk.
@@ -9,17 +10,25 @@ const MAX_INDEX: i64 = 1 << 20;
 
 /// The approximate size of a histogram in memory.
 pub(crate) fn histogram_bytes(histogram: &Histogram) -> usize {
+    size_of::<Histogram>() + cells(histogram) * 8
+}
+
+/// What decides the charge of a series with this histogram.
+pub(crate) fn histogram_shape(histogram: &Histogram) -> SampleShape {
+    SampleShape::Histogram { cells: u32::try_from(cells(histogram)).unwrap_or(u32::MAX) }
+}
+
+/// The number of buckets, spans and bounds.
+fn cells(histogram: &Histogram) -> usize {
     let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
-    let buckets = histogram.positive_buckets.len() + histogram.negative_buckets.len() + histogram.custom_values.len();
-    size_of::<Histogram>() + (spans + buckets) * 8
+    spans + histogram.positive_buckets.len() + histogram.negative_buckets.len() + histogram.custom_values.len()
 }
 
 /// Why a histogram can't be stored; `None` if it can.
 pub(crate) fn why_not_storable(histogram: &Histogram) -> Option<String> {
-    let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
-    let buckets = histogram.positive_buckets.len() + histogram.negative_buckets.len() + histogram.custom_values.len();
-    if spans + buckets > MAX_CELLS {
-        return Some(format!("a histogram has {} buckets, spans and bounds; {MAX_CELLS} are allowed", spans + buckets));
+    let cells = cells(histogram);
+    if cells > MAX_CELLS {
+        return Some(format!("a histogram has {cells} buckets, spans and bounds; {MAX_CELLS} are allowed"));
     }
     chunk::histograms::encode(&[histogram], &mut Vec::new()).err().map(|error| error.to_string())
 }

@@ -1,10 +1,11 @@
 //! Single samples with their own timestamps, and their encoding as a frame.
 
+use capacity::SampleShape;
 use chunk::{Presence, State};
 use model::{Histogram, Value, is_stale};
 
 use super::frame::Frame;
-use super::histogram::{histogram_bytes, same_histogram};
+use super::histogram::{histogram_bytes, histogram_shape, same_histogram};
 use super::piece;
 use super::piece::SectionWriter;
 
@@ -37,12 +38,28 @@ impl Timed {
         }
     }
 
+    /// What decides the charge of a series with this sample.
+    #[inline]
+    pub(crate) fn shape(&self) -> SampleShape {
+        sample_shape(&self.value, self.start != 0)
+    }
+
     pub(crate) fn size_bytes(&self) -> usize {
         size_of::<Self>()
             + match &self.value {
                 Value::Float(_) => 0,
                 Value::Histogram(histogram) => histogram_bytes(histogram),
             }
+    }
+}
+
+/// What decides the charge of a standalone series with this value, which may have a start timestamp.
+#[inline]
+pub(crate) fn sample_shape(value: &Value, has_start: bool) -> SampleShape {
+    match value {
+        Value::Histogram(histogram) => histogram_shape(histogram),
+        Value::Float(_) if has_start => SampleShape::FloatWithStart,
+        Value::Float(_) => SampleShape::Float,
     }
 }
 

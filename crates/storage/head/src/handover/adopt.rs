@@ -115,7 +115,9 @@ fn adopt_last(head: &mut TenantHead, at: u32, series: &ExportedSeries) {
         head.quota.set_released(standalone.id(), series.is_released);
     }
     if let Some(last) = &series.last {
-        head.store.standalone.get_mut(at).advance_to(last.clone());
+        let mut standalone = head.store.standalone.get_mut(at);
+        standalone.advance_to(last.clone());
+        head.store.charges.note_sample(standalone.id(), last.shape());
     }
 }
 

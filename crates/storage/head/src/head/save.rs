@@ -158,6 +158,7 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
         fences,
         removed_series: 0,
         split_off_series,
+        charges_version: 0,
         position: Default::default(),
     })
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{SeriesHash, TargetId, TenantId};
-use record::{PushedBatch, ScrapeRow};
+use record::{PushedBatch, ScrapeRow, StartUse};
 use ring::{SiteId, SiteLabel};
 
 use super::view::HeadView;
@@ -67,8 +67,8 @@ impl HeadView {
     }
 
     /// The series that pushed samples would add to the head if no limit refused them, in their order.
-    pub fn new_pushed_series(&self, tenant: &TenantId, pushed: &PushedBatch) -> Vec<NewSeries> {
-        new_pushed_series(self.0.tenants.get(tenant).map(|head| &head.store), pushed)
+    pub fn new_pushed_series(&self, tenant: &TenantId, pushed: &PushedBatch, start_use: StartUse) -> Vec<NewSeries> {
+        new_pushed_series(self.0.tenants.get(tenant).map(|head| &head.store), pushed, start_use)
     }
 
     /// Visits about one in `stride` series of a tenant. As long as a series stays in the head, each call with the same stride makes

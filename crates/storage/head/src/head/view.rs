@@ -38,6 +38,11 @@ impl HeadView {
         self.0.series_count()
     }
 
+    /// See [`Head::charged_units`].
+    pub fn charged_units(&self) -> u64 {
+        self.0.charged_units()
+    }
+
     /// Adds the memory use of the head. Walks over the whole head, so it should not be called for every append.
     pub fn add_memory(&self, used: &mut MemoryUse) {
         let Head { granules, cuts, exemplars, tenants, .. } = &self.0;

@@ -26,7 +26,7 @@ impl Scrape<'_, '_, '_> {
         self.close_other_window(row.timestamp_ms);
         let continued = self.continued_members();
         let nothing = Sorted { values: vec![0.0; self.target.columns.len()], ..Sorted::default() };
-        self.target.append(row.timestamp_ms, nothing, |member| !continued.contains(&member));
+        self.target.append(row.timestamp_ms, nothing, &mut self.store.charges, |member| !continued.contains(&member));
         self.end_timed(Bits::default(), |member, _| !continued.contains(&member));
         self.encode_due();
         RecordResult::default()

@@ -45,8 +45,8 @@ pub struct SampledSeries<'a> {
     pub metric: &'a str,
     /// Whether the series has ended.
     pub has_ended: bool,
-    /// For how many series this one stands.
-    pub weight: u32,
+    /// The charges of the series that this one stands for, in units.
+    pub units: u64,
 }
 
 /// Whether a series goes on.
@@ -77,11 +77,12 @@ pub(crate) fn sample_series(
     let small_labels: &[&str] = if stride > 1 { &["job", site_label.as_str()] } else { &[] };
     let small = small_labels.iter().flat_map(|label| one_of_each_value(&head.store, label));
     let mut judge = Judge::new(head, endings);
-    for (series, weight) in picked.chain(small.map(|series| (series, 1))) {
+    for (series, count) in picked.chain(small.map(|series| (series, 1))) {
         let Some(life) = judge.life(series) else { continue };
         let value = |name| head.store.label_value(series, name).unwrap_or_default();
         let (site, job, metric) = (value(site_label.as_str()), value("job"), value(METRIC_NAME));
-        visit(SampledSeries { site, job, metric, has_ended: life != Life::Alive, weight });
+        let units = u64::from(count) * u64::from(head.store.charges.of(series).units());
+        visit(SampledSeries { site, job, metric, has_ended: life != Life::Alive, units });
     }
 }
 

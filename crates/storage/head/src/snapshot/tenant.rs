@@ -10,6 +10,7 @@ use prost::Message;
 use proto::{entry, head};
 use record::Fingerprint;
 
+use super::charges::restore_charges;
 use super::granules::{Numbered, Numbers};
 use super::tables::{Loaded, Names};
 use super::target;
@@ -124,18 +125,16 @@ pub(crate) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
         load_standalone(&mut tenant, saved, &loaded)?;
     }
     tenant.store.find_oldest();
+    restore_charges(&mut tenant.store);
     Ok((tenant_id(&saved.name)?, tenant))
 }
 
 fn load_target(tenant: &mut TenantHead, saved: head::Target, loaded: &Loaded<'_>) -> Result<(), SegmentError> {
     let at = saved.place;
-    let mut target = target::from_proto(saved, loaded)?;
+    let target = target::from_proto(saved, loaded)?;
     for (member, series) in (0u32..).zip(target.members.series.iter().copied()).filter(|(_, series)| *series != NONE) {
         take_id(tenant, series, Place::Member { target: at, member })?;
         add_to_index(&mut tenant.store.index, series, target.members.pairs(member))?;
-        if target.parts > 1 && target.is_of_other_part(member, &tenant.store.index) {
-            target.split_off += 1;
-        }
     }
     tenant.store.by_target.insert((target.id, target.part), at);
     *tenant.store.targets.get_mut(at as usize).ok_or_else(|| damaged("a target without a place"))? =

@@ -8,6 +8,7 @@ use model::{Labels, LabelsRef, Matcher, TargetId};
 use record::{Fingerprint, ScrapeRow, StartUse};
 use stdx::PagedVec;
 
+use super::charges::{Charges, shape_of_labels};
 use super::future::FutureSamples;
 use super::layout::Families;
 use super::members::NONE;
@@ -50,6 +51,7 @@ pub(crate) struct SeriesStore {
     pub(crate) uncut: imbl::Vector<Granule>,
     pub(crate) future: FutureSamples,
     pub(crate) writes: Writes,
+    pub(crate) charges: Charges,
 }
 
 impl SeriesStore {
@@ -106,7 +108,10 @@ impl SeriesStore {
     ) -> u32 {
         let at = self.standalone_place();
         let series = self.new_series(Place::Standalone(at));
-        self.standalone.insert(at, series, additions.add(&mut self.index, series, labels), fingerprint);
+        let text_bytes = self.index.text_bytes();
+        let pairs = additions.add(&mut self.index, series, labels);
+        self.charges.add(series, shape_of_labels(pairs.len(), self.index.text_bytes() - text_bytes));
+        self.standalone.insert(at, series, pairs, fingerprint);
         self.pushed.insert(fingerprint.hash(), at);
         at
     }
@@ -144,9 +149,11 @@ impl SeriesStore {
         closed: &mut Closed<'_>,
     ) -> Appended {
         let bounds = rules.bounds(self.newest);
-        let time = sample.time;
-        let appended = self.standalone.get_mut(at).append(sample, &bounds, &mut closed.for_standalone(at));
+        let (time, shape) = (sample.time, sample.shape());
+        let mut series = self.standalone.get_mut(at);
+        let appended = series.append(sample, &bounds, &mut closed.for_standalone(at));
         if appended == Appended::Stored {
+            self.charges.note_sample(series.id(), shape);
             self.note_stored(time);
         }
         appended
@@ -218,6 +225,7 @@ impl SeriesStore {
 
     /// Adds a series as a member of the target at `at`. It shares the labels `common` with others of its scrape.
     pub(crate) fn new_member(&mut self, target: &mut Target, at: u32, common: &Labels, own: &Labels) -> u32 {
+        let text_bytes = self.index.text_bytes();
         let index = &mut self.index;
         let mut intern =
             |labels: &Labels| -> Vec<PairId> { labels.iter().map(|(name, value)| index.intern(name, value)).collect() };
@@ -226,6 +234,7 @@ impl SeriesStore {
         let member = target.members.len() as u32;
         let series = self.new_series(Place::Member { target: at, member });
         self.index.add(series, common.iter().chain(&own).copied());
+        self.charges.add(series, shape_of_labels(common.len() + own.len(), self.index.text_bytes() - text_bytes));
         let members = Arc::make_mut(&mut target.members);
         members.push(series, &common, &own);
         members.dormant.insert(member, i64::MIN);

@@ -7,6 +7,7 @@ use index::Index;
 use model::{Histogram, LayoutHash, SeriesHash, TargetId, TimeRange};
 use ring::{Key, SiteId};
 
+use super::charges::Charges;
 use super::layout::{Layout, Reference};
 use super::members::{Members, NONE};
 use super::memory::MemoryUse;
@@ -16,6 +17,7 @@ use super::totals::Totals;
 use crate::encoding::bits::Bits;
 use crate::encoding::frame::{FRAME_ROWS, Frame, GRANULE_ROWS, merged};
 use crate::encoding::granule::Granule;
+use crate::encoding::histogram::histogram_shape;
 use crate::encoding::row::{Row, States, encode_frame};
 use crate::encoding::starts::Starts;
 use crate::encoding::values::Values;
@@ -41,8 +43,8 @@ pub(crate) struct Target {
     pub(crate) parts_since: Option<i64>,
     /// The newest tick at which the sender did not know yet that all other parts had begun.
     pub(crate) parts_awaited: Option<i64>,
-    /// About how many members have gone to other parts at a split, and are still here. A load counts them again, so replicas may
-    /// differ, and only leaders may act on the number.
+    /// About how many units are charged for the members that have gone to other parts at a split, and are still here. A load counts them
+    /// again, so replicas may differ, and only leaders may act on the number.
     pub(crate) split_off: u32,
     /// The series that went to other parts just before this part moved here. Their members have stayed in the former shard, but the
     /// other parts now ask this shard which series they continue.
@@ -274,10 +276,14 @@ impl Target {
 
     /// Appends a row that is newer than all others, with staleness markers for series that are missing from it. `is_mine`
     /// returns whether a member still belongs to this part.
-    pub(crate) fn append(&mut self, time: i64, sorted: Sorted, is_mine: impl Fn(u32) -> bool) {
+    pub(crate) fn append(&mut self, time: i64, sorted: Sorted, charges: &mut Charges, is_mine: impl Fn(u32) -> bool) {
         let Sorted { values, present, is_whole, mut histograms } = sorted;
         let now: BTreeSet<u32> = histograms.iter().map(|(member, _)| *member).collect();
+        for (member, histogram) in &histograms {
+            charges.note_sample(self.members.series[*member as usize], histogram_shape(histogram));
+        }
         let mut stale = Bits::default();
+        let mut split_off = Vec::new();
         for column in self.alive.without(&present).iter() {
             let member = self.columns[column];
             if now.contains(&member) {
@@ -285,18 +291,24 @@ impl Target {
             }
             if is_mine(member) {
                 stale.insert(column);
-            } else if !self.ended {
-                self.split_off += 1;
+            } else {
+                split_off.push(member);
             }
         }
         let is_float = |member: u32| {
             let column = self.members.columns[member as usize];
             column != NONE && present.contains(column as usize)
         };
-        for member in self.alive_histograms.difference(&now).copied() {
-            if !is_float(member) && is_mine(member) {
+        for member in self.alive_histograms.difference(&now).copied().filter(|member| !is_float(*member)) {
+            if is_mine(member) {
                 histograms.push((member, Arc::new(Histogram::stale())));
+            } else {
+                split_off.push(member);
             }
+        }
+        if !self.ended {
+            let units = split_off.into_iter().map(|member| charges.of(self.members.series[member as usize]).units());
+            self.split_off = units.fold(self.split_off, u32::saturating_add);
         }
         histograms.sort_unstable_by_key(|(member, _)| *member);
         let states = if is_whole && stale.is_empty() {

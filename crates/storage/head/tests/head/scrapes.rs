@@ -2,9 +2,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
+mod charges;
 mod early_drops;
 mod increases;
 mod refusals;
 mod rewind;
+mod rows;
 mod support;
 mod time_groups;

@@ -1,4 +1,6 @@
 //! The memory budget of a node's heads: how full they are, and how many more series fit.
+//!
+//! The series in the heads are counted by their [charges](capacity::Charge), so a histogram counts as many ordinary series.
 
 mod estimate;
 
@@ -8,6 +10,8 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use capacity::SERIES_BYTES;
+use head::DefinedSeries;
 use model::{NodeId, ShardId, Timestamp};
 use parking_lot::Mutex;
 use proto::pressure::{Culprit, HeadPressure};
@@ -15,8 +19,6 @@ use shard::SeriesCounts;
 use stdx::{Clock, Instant, event};
 
 use self::estimate::{SeriesByShard, estimated_growth};
-
-pub(crate) use meta::SERIES_BYTES;
 
 /// A refusal is logged if there was none for this time, which outlasts the usual intervals of scrapes.
 const REFUSAL_MEMORY: Duration = Duration::from_secs(120);
@@ -27,6 +29,8 @@ const NEIGHBOUR_MEMORY: Duration = Duration::from_secs(10);
 /// Within this time, a node learns of the series that the leaders of its other shards have admitted, even over a slow link. A report
 /// of a neighbour that is older than this is overdue.
 const REPLICATION_DELAY: Duration = Duration::from_secs(2);
+/// The charges of a record can exceed their [rough estimate](head::DefinedSeries) by this factor, if all values of its labels are new.
+const ESTIMATE_FACTOR: u64 = 8;
 
 /// A share of the limit of the heads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -102,7 +106,7 @@ pub(crate) struct Room {
     pub(crate) recent_bytes: u64,
     /// How many series this node stores for each that it admits. The leaders of its other shards admit series at the same time.
     pub(crate) copies: u64,
-    /// What the series in the heads of this node take on average.
+    /// What the heads of this node need for each unit of their charges.
     pub(crate) series_bytes: u64,
 }
 
@@ -143,8 +147,8 @@ impl Room {
 
 /// Counts the memory of the heads against their limit. Cheap to clone.
 ///
-/// The heads are measured only every few seconds, because that walks over all of them. In between, one scrape may bring ten times as
-/// many series as there is room for. So each series is counted, by an estimate, from its admission on.
+/// The heads need the larger of two sizes: the charges of their series, and their last measurement. The measurement is some seconds
+/// old, and new series have yet to grow. The charges are current, but leave out exemplars, late samples and the state of targets.
 #[derive(Clone)]
 pub(crate) struct MemoryBudget {
     state: Arc<Mutex<State>>,
@@ -158,8 +162,6 @@ struct State {
     /// The last measurement of the heads.
     measured_bytes: u64,
     measured_series: u64,
-    /// What series with long labels take beyond [`SERIES_BYTES`], if they were admitted since that measurement began.
-    unmeasured_bytes: u64,
     /// What the heads have needed before a restart. It counts until the replicas have loaded their series again.
     former_bytes: u64,
     /// The part of `former_bytes` for the copies of split and moved series.
@@ -246,7 +248,6 @@ impl Reservation {
         }
         let series_bytes = self.bytes / self.series;
         let mut state = self.budget.state.lock();
-        state.unmeasured_bytes += series_bytes.saturating_sub(SERIES_BYTES) * new_series;
         state.recent.push_back((self.budget.clock.now(), series_bytes * new_series));
         state.recent_bytes += series_bytes * new_series;
     }
@@ -316,17 +317,11 @@ impl MemoryBudget {
         self.state.lock().neighbours.values().flat_map(|neighbour| neighbour.culprits.clone()).collect()
     }
 
-    /// The estimate that a measurement which begins now will replace.
-    pub(crate) fn unmeasured_bytes(&self) -> u64 {
-        self.state.lock().unmeasured_bytes
-    }
-
-    /// Sets the measured memory and series count of the heads. `replaced_bytes` is [`Self::unmeasured_bytes`] from before the measurement.
-    pub(crate) fn set_measured(&self, bytes: u64, series: u64, replaced_bytes: u64) {
+    /// Sets the measured memory of the heads, and the units that their series were charged at that time.
+    pub(crate) fn set_measured(&self, bytes: u64, charged_units: u64) {
         let mut state = self.state.lock();
         state.measured_bytes = bytes;
-        state.measured_series = series;
-        state.unmeasured_bytes -= replaced_bytes;
+        state.measured_series = charged_units;
     }
 
     /// How full the heads of this node are.
@@ -365,10 +360,29 @@ impl MemoryBudget {
         Reservation { budget: self.clone(), series, bytes, excess_bytes }
     }
 
-    /// Reserves memory for some series of a shard, if they fit into [`Room::cautious_share_bytes`] below a line.
-    pub(crate) fn reserve_below(&self, line: Line, nodes: &[NodeId], series: u64, bytes: u64) -> Option<Reservation> {
+    /// Reserves memory for some series of a shard, if they fit into [`Room::cautious_share_bytes`] below [`Line::Pressure`].
+    pub(crate) fn reserve_without_pressure(&self, nodes: &[NodeId], series: u64, bytes: u64) -> Option<Reservation> {
+        self.reserve_if(nodes, series, bytes, |room| bytes <= room.cautious_share_bytes(Line::Pressure))
+    }
+
+    /// Like [`Self::reserve_without_pressure`], but for a rough estimate. The series must fit even if this estimate and all other
+    /// reservations are too low by [`ESTIMATE_FACTOR`].
+    pub(crate) fn reserve_estimate(&self, nodes: &[NodeId], estimate: DefinedSeries) -> Option<Reservation> {
+        self.reserve_if(nodes, estimate.count, estimate.bytes, |room| {
+            let most_bytes = estimate.bytes.saturating_add(room.reserved_bytes).saturating_mul(ESTIMATE_FACTOR);
+            most_bytes <= Room { reserved_bytes: 0, ..room }.cautious_share_bytes(Line::Pressure)
+        })
+    }
+
+    fn reserve_if(
+        &self,
+        nodes: &[NodeId],
+        series: u64,
+        bytes: u64,
+        fits: impl Fn(Room) -> bool,
+    ) -> Option<Reservation> {
         let mut state = self.state.lock();
-        if bytes > state.room(nodes, self.clock.now()).cautious_share_bytes(line) {
+        if !fits(state.room(nodes, self.clock.now())) {
             return None;
         }
         state.reserved_bytes += bytes;
@@ -450,11 +464,11 @@ impl State {
             Some(added) => self.measured_bytes + added * SERIES_BYTES,
             None => self.measured_bytes / self.measured_series * series,
         };
-        let needed_bytes = (measured_bytes + self.unmeasured_bytes).max(series * SERIES_BYTES).max(self.former_bytes);
+        let needed_bytes = measured_bytes.max(series * SERIES_BYTES).max(self.former_bytes);
         Fill { needed_bytes, limit_bytes: self.limit_bytes }
     }
 
-    /// What the series in the heads take on average.
+    /// What the heads need for each unit of their charges.
     fn series_bytes(&self) -> u64 {
         // While the replicas are loading, the former heads would make each series seem large.
         let loaded_bytes = if self.former_bytes > 0 { 0 } else { self.own_fill().needed_bytes };

@@ -2,6 +2,8 @@
 //!
 //! Nothing here runs while memory is plentiful. Under pressure, a [`census`] samples the heads again and again, and keeps how each
 //! [`scope`] has changed. Before new series may use the reserve, a [`search`] looks for a [`culprit`] in those changes.
+//!
+//! All sizes and changes here count each series by its [charge](capacity::Charge), so a histogram counts as many ordinary series.
 
 mod census;
 mod culprit;
@@ -16,4 +18,4 @@ mod tracker;
 pub(crate) use self::census::{Heads, ShardCount, ShardHead, TenantEndings};
 pub(crate) use self::file::PressureFile;
 pub(crate) use self::report::Reports;
-pub(crate) use self::tracker::{Offer, Tracker, bytes_of};
+pub(crate) use self::tracker::{Offer, Tracker};

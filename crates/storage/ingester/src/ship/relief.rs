@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use capacity::SERIES_BYTES;
 use cluster_state::ClusterState;
 use head::HeadView;
 use model::{ShardId, Timestamp};
@@ -149,7 +150,7 @@ impl Relief {
                 self.note_cut(end, window, now);
                 env.metrics.cuts.inc();
                 env.metrics.early_cuts.inc();
-                tracing::info!(name: event::LIMIT, shard = %replica.shard, ended_series = count.ended, "a shard is cut early to free the memory of ended series");
+                tracing::info!(name: event::LIMIT, shard = %replica.shard, ended_bytes = count.ended * SERIES_BYTES, "a shard is cut early to free the memory of ended series");
             }
             Some(Step::Drop(before)) => {
                 drop_early(env, replica, view, before).await?;

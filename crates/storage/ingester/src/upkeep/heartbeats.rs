@@ -164,13 +164,12 @@ impl Heartbeats {
 
 /// Measures the memory of all heads, in bytes.
 async fn measure(replicas: &Replicas) -> u64 {
-    let replaced_bytes = replicas.budget().unmeasured_bytes();
     let with_view = |replica: Arc<Replica>| async move {
         let (_, view) = replica.group.view().await;
         (replica, view)
     };
     let views = join_all(replicas.all().into_iter().map(with_view)).await;
-    let series = views.iter().map(|(_, view)| view.series_count()).sum();
+    let charged_units = views.iter().map(|(_, view)| view.charged_units()).sum();
     replicas.metrics().show_reach(views.iter().map(|(_, view)| &**view), Timestamp(replicas.clock().wall_ms()));
     let measured = replicas.reading().run(move || {
         let mut used = head::MemoryUse::default();
@@ -186,7 +185,7 @@ async fn measure(replicas: &Replicas) -> u64 {
     replicas.metrics().tsdb.removed_series.inc_by(removed_series);
     replicas.metrics().show_structures(&used);
     let used = used.total() as u64;
-    replicas.budget().set_measured(used, series, replaced_bytes);
+    replicas.budget().set_measured(used, charged_units);
     used
 }
 

@@ -1,8 +1,8 @@
 //! The leader of a shard decides which new series of a record get memory: docs/adr/0027-label-explosions.md.
 //!
-//! While memory is plentiful, the leader only counts the series that a record defines. Under pressure it decodes the record, and lets
-//! the [`growth::Tracker`] decide on each series that the head lacks. The refused series go into the verdict of the record, so that all
-//! replicas refuse the same. Samples of series that the head has are never refused here.
+//! While memory is plentiful, the leader only estimates the series that a record defines. Under pressure it decodes the record, and lets
+//! the [`Tracker`](crate::memory::growth::Tracker) decide on each series that the head lacks. The refused series go into the verdict of
+//! the record, so that all replicas refuse the same. Samples of series that the head has are never refused here.
 
 use std::sync::Arc;
 
@@ -15,8 +15,8 @@ use record::{RecordLimits, ScrapeRow};
 
 use super::parents::{self, AwaitsParent, Parents};
 use crate::memory::HeadMemory;
-use crate::memory::budget::{Line, Reservation, SERIES_BYTES};
-use crate::memory::growth::{self, Offer};
+use crate::memory::budget::Reservation;
+use crate::memory::growth::Offer;
 use crate::replica::Replica;
 use crate::replicas::Replicas;
 
@@ -108,14 +108,14 @@ impl Admission<'_> {
             return Ok(None);
         }
         let budget = &replicas.memory().budget;
-        let (series, bytes) = defined_series(record);
-        if series == 0 {
+        let defined = head::defined_series(record);
+        if defined.count == 0 {
             return Ok(None);
         }
         // Every replica stores the series, so the fullest of their nodes decides.
         let nodes = self.nodes.get_or_insert_with(|| replicas.nodes_of(replica.shard));
         // If the series fit even if all of them are new, the record need not be decoded.
-        if let Some(memory) = budget.reserve_below(Line::Pressure, nodes, series, bytes) {
+        if let Some(memory) = budget.reserve_estimate(nodes, defined) {
             return Ok(Some(Reserved::untracked(memory)));
         }
         let continued = match continued {
@@ -124,19 +124,6 @@ impl Admission<'_> {
         };
         Ok(Box::pin(admit_under_pressure(replicas, replica, record, continued, nodes.clone())).await)
     }
-}
-
-/// The most new series that a record may add to its shard, and their estimated memory: those that the record defines in full.
-fn defined_series(record: &Record) -> (u64, u64) {
-    let definition = match &record.record {
-        Some(Body::Scrape(scrape)) => scrape.definition.as_ref().or_else(|| scrape.delta.as_ref()?.appended.as_ref()),
-        Some(Body::Samples(samples)) => samples.series.as_ref(),
-        _ => None,
-    };
-    definition.map_or((0, 0), |definition| {
-        let series = u64::from(definition.series_count);
-        (series, record::defined_label_bytes(definition).max(series * SERIES_BYTES))
-    })
 }
 
 /// Decides on each new series of a record that may not fit below the line of pressure. `continued` has the hashes of the series
@@ -160,9 +147,9 @@ async fn admit_under_pressure(
         (view, tenant, series)
     };
     let (view, tenant, series) = pool.run(find).await;
-    let bytes = series.iter().map(growth::bytes_of).sum();
+    let bytes = series.iter().map(|series| series.charge.bytes()).sum();
     // Most series of a definition are usually stored already, as after the restart of a scraper.
-    if let Some(memory) = budget.reserve_below(Line::Pressure, &nodes, series.len() as u64, bytes) {
+    if let Some(memory) = budget.reserve_without_pressure(&nodes, series.len() as u64, bytes) {
         return Some(Reserved::untracked(memory));
     }
     tracker.follow_neighbours(&budget.culprits_of_neighbours());
@@ -214,7 +201,7 @@ fn new_series(
             view.new_scraped_series(tenant, &ScrapeRow { limits, ..row })
         }),
         Some(Body::Samples(samples)) => {
-            record::decode_samples(samples).map(|pushed| view.new_pushed_series(tenant, &pushed))
+            record::decode_samples(samples).map(|pushed| view.new_pushed_series(tenant, &pushed, samples.start_use()))
         }
         _ => Ok(Vec::new()),
     };

@@ -24,6 +24,12 @@ impl StandaloneMut<'_> {
         StandaloneSeries { page: self.page, position: self.position }
     }
 
+    /// The id of the series.
+    #[inline]
+    pub(crate) fn id(&self) -> u32 {
+        self.get().id()
+    }
+
     fn extra_mut(&mut self) -> &mut Extra {
         self.page.extra_mut(self.position)
     }

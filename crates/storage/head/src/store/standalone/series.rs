@@ -110,6 +110,11 @@ impl<'a> StandaloneSeries<'a> {
         if let Open::Packed(packed) = self.page.entries[self.position].open { Some(packed) } else { None }
     }
 
+    /// The open samples and the newest sample, unless they are packed floats.
+    pub(crate) fn unpacked_samples(self) -> impl Iterator<Item = &'a Timed> {
+        self.plain().into_iter().flat_map(|plain| plain.samples.iter().chain([&plain.last]))
+    }
+
     pub(super) fn plain(self) -> Option<&'a Plain> {
         self.page.extra(self.position)?.plain.as_deref()
     }

@@ -113,7 +113,8 @@ fn the_series_that_go_to_another_part_are_counted() {
     let (stayed, mut row) = (part.series.len(), Vec::new());
     chunk::row::encode(&vec![1.0; stayed], None, None, &mut row);
     append(&mut head, &ScrapeRow { parts: 2, ..row_of(2000, part, &row) });
-    assert_eq!(head.split_off_series(), 101 - stayed as u64);
+    // The first series has gone, which is charged a second unit for the names of the labels.
+    assert_eq!(head.split_off_series(), 101 - stayed as u64 + 1);
     assert_eq!(reloaded(&head).split_off_series(), head.split_off_series());
     assert_eq!(head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).len(), 101 - stayed);
 }

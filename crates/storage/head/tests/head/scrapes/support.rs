@@ -4,48 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use head::{Head, SegmentFile, Selected};
-use model::{Labels, TargetId, TimeRange};
-use record::{LayoutChange, LayoutDefinition, REWINDS, ScrapeKind, ScrapeRow};
+use model::{Labels, TimeRange};
 use series::{Chunk, Samples, Series, Times};
+
+pub(crate) use super::rows::row_of;
 
 /// The bits of floats by their series and times.
 pub(crate) type Stored = BTreeMap<(Labels, i64), u64>;
-
-/// A row of one target, with its layout.
-pub(crate) fn row_of(time_ms: i64, definition: LayoutDefinition, row: &[u8]) -> ScrapeRow<'_> {
-    ScrapeRow {
-        target: TargetId(1),
-        part: 0,
-        parts: 1,
-        owner_epoch: 1,
-        tick_ms: time_ms,
-        timestamp_ms: time_ms,
-        interval_ms: 1000,
-        kind: ScrapeKind::Row,
-        layout: definition.hash(),
-        change: LayoutChange::Defined(definition),
-        row,
-        reference: 0,
-        becomes_reference: false,
-        timed: Vec::new(),
-        track_timestamps_staleness: false,
-        out_of_order_ms: 0,
-        histograms: Vec::new(),
-        starts: Vec::new(),
-        exemplars: Vec::new(),
-        refuse_new_series: None,
-        limits: Default::default(),
-        feature_level: REWINDS,
-        routing: Default::default(),
-        site: None,
-        start_use: Default::default(),
-        increases: Default::default(),
-        is_buffered: false,
-        failed_without_lease: false,
-        awaits_other_parts: false,
-        writer: 0,
-    }
-}
 
 /// The head after a snapshot.
 pub(crate) fn reloaded(head: &Head) -> Head {

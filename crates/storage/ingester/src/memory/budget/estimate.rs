@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::ShardId;
 
-/// The number of series in each replica of this node.
+/// The number of series in each replica of this node, each counted by its charge.
 pub(super) type SeriesByShard = BTreeMap<ShardId, u64>;
 
 /// Estimates how many series the shards of a neighbour have gained while the replicas of this node have changed from `before` to `now`.

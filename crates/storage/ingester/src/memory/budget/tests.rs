@@ -18,8 +18,8 @@ fn fitting(budget: &MemoryBudget, line: Line, nodes: &[NodeId]) -> u64 {
 #[tokio::test]
 async fn series_count_from_their_admission_without_a_measurement() {
     let (budget, series) = budget(0);
-    let reserved = budget.reserve_below(Line::Limit, &[], 600, 600 * SERIES_BYTES).unwrap();
-    assert!(budget.reserve_below(Line::Limit, &[], 401, 401 * SERIES_BYTES).is_none());
+    let reserved = budget.reserve_without_pressure(&[], 600, 600 * SERIES_BYTES).unwrap();
+    assert!(budget.reserve_without_pressure(&[], 201, 201 * SERIES_BYTES).is_none());
     series.all.store(500, Ordering::Relaxed);
     reserved.applied(500);
     assert_eq!([Line::Pressure, Line::Reserve, Line::Limit].map(|line| fitting(&budget, line, &[])), [300, 400, 500]);
@@ -28,16 +28,26 @@ async fn series_count_from_their_admission_without_a_measurement() {
 }
 
 #[tokio::test]
-async fn series_with_long_labels_count_in_full_before_and_after_a_measurement() {
+async fn the_heads_need_the_larger_of_their_charges_and_their_measurement() {
     let (budget, series) = budget(0);
-    let reserved = budget.reserve(budget.room(&[]), 100, 500 * SERIES_BYTES);
-    series.all.store(100, Ordering::Relaxed);
-    reserved.applied(100);
-    assert_eq!(fitting(&budget, Line::Limit, &[]), 500);
-    budget.set_measured(400 * SERIES_BYTES, 100, budget.unmeasured_bytes());
-    assert_eq!(fitting(&budget, Line::Limit, &[]), 600);
-    series.all.store(25, Ordering::Relaxed);
-    assert_eq!(fitting(&budget, Line::Limit, &[]), 900);
+    series.all.store(500, Ordering::Relaxed);
+    budget.set_measured(20 * SERIES_BYTES, 500);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 500, "new histograms have yet to grow");
+    budget.set_measured(800 * SERIES_BYTES, 500);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 200);
+    series.all.store(125, Ordering::Relaxed);
+    assert_eq!(fitting(&budget, Line::Limit, &[]), 800);
+}
+
+#[tokio::test]
+async fn rough_estimates_get_only_a_part_of_the_free_memory_at_once() {
+    let (budget, _series) = budget(0);
+    let reserve = |count| budget.reserve_estimate(&[], DefinedSeries { count, bytes: count * SERIES_BYTES });
+    let first = reserve(60).unwrap();
+    assert!(reserve(41).is_none() && reserve(40).is_some());
+    assert!(budget.reserve_without_pressure(&[], 740, 740 * SERIES_BYTES).is_some(), "exact charges get all of it");
+    drop(first);
+    assert!(reserve(100).is_some());
 }
 
 #[tokio::test]
@@ -222,7 +232,7 @@ async fn series_on_their_way_below_the_reserve_leave_the_reserve_usable() {
 async fn a_leader_does_not_take_the_parts_of_others_before_it_could_have_seen_their_series() {
     let (budget, series) = budget(0);
     budget.set_shards(3, 1);
-    let reserved = budget.reserve_below(Line::Reserve, &[], 300, 300 * SERIES_BYTES).unwrap();
+    let reserved = budget.reserve(budget.room(&[]), 300, 300 * SERIES_BYTES);
     series.all.store(300, Ordering::Relaxed);
     reserved.applied(300);
     assert_eq!(fitting(&budget, Line::Reserve, &[]), 0);

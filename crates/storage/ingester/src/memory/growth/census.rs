@@ -72,7 +72,7 @@ pub(crate) struct ShardHead {
     pub(crate) is_loaded: bool,
 }
 
-/// The series of one shard by the last census.
+/// The series of one shard by the last census, each counted by its charge.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShardCount {
     pub(crate) series: u64,
@@ -140,7 +140,7 @@ impl Census {
             let mut add = |series: SampledSeries<'_>| {
                 let count =
                     leaves.entry(Scope::leaf(tenant.as_str(), series.site, series.job, series.metric)).or_default();
-                *(if series.has_ended { &mut count.ended } else { &mut count.alive }) += i64::from(series.weight);
+                *(if series.has_ended { &mut count.ended } else { &mut count.alive }) += series.units.cast_signed();
             };
             endings.apply(head.shard, &head.view, tenant, |endings| {
                 head.view.sample_series(tenant, endings, site_label, self.stride, &mut add);

@@ -36,7 +36,7 @@ impl Culprit {
     pub(super) fn is_over(&self, count: Count, notable: i64, now: Instant) -> bool {
         let ended_before = self.names.ended_before.cast_signed().min(count.ended);
         let before = Count { alive: self.names.alive_before.cast_signed(), ended: ended_before };
-        let alive = count.alive + self.refused.count().cast_signed();
+        let alive = count.alive + self.refused.units().cast_signed();
         // The refused series are known only once their senders have offered them again.
         let is_known = self.found_at.is_some_and(|found_at| now >= found_at + sketch::MEMORY);
         is_known && Change { before, now: Count { alive, ..count } }.growth() < notable

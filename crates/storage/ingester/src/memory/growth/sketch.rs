@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use capacity::Charge;
 use model::{Labels, TenantId};
 use stdx::Instant;
 
@@ -19,6 +20,7 @@ pub(super) struct Example {
     pub(super) tenant: TenantId,
     pub(super) labels: Labels,
     pub(super) leaf: Scope,
+    pub(super) charge: Charge,
     pub(super) seen_at: Instant,
 }
 
@@ -72,9 +74,9 @@ impl Sketch {
         1 << self.halvings
     }
 
-    /// About how many distinct series were added.
-    pub(super) fn count(&self) -> u64 {
-        self.examples.len() as u64 * self.weight()
+    /// About how many units the distinct series that were added would be charged.
+    pub(super) fn units(&self) -> u64 {
+        self.examples.values().map(|example| u64::from(example.charge.units())).sum::<u64>() * self.weight()
     }
 
     /// The examples by their hashes.
@@ -91,7 +93,8 @@ mod tests {
         for number in numbers {
             let labels = Labels::from_pairs([("id", number.to_string().as_str())]);
             let leaf = Scope::leaf("", "", "", "");
-            sketch.add(labels.series_hash().0, || Example { tenant: TenantId::default(), labels, leaf, seen_at });
+            let (tenant, charge) = (TenantId::default(), Charge::ORDINARY);
+            sketch.add(labels.series_hash().0, || Example { tenant, labels, leaf, charge, seen_at });
         }
     }
 
@@ -99,13 +102,13 @@ mod tests {
     async fn a_series_counts_once_however_often_it_is_offered() {
         let (mut sketch, now) = (Sketch::default(), stdx::Clock::system().now());
         (0..3).for_each(|_| add(&mut sketch, 0..700, now));
-        assert_eq!(sketch.count(), 700);
+        assert_eq!(sketch.units(), 700);
         (0..3).for_each(|_| add(&mut sketch, 0..50_000, now));
-        assert!((43_000..57_000).contains(&sketch.count()), "{}", sketch.count());
+        assert!((43_000..57_000).contains(&sketch.units()), "{}", sketch.units());
         assert!(sketch.examples().len() <= MOST_EXAMPLES);
 
         sketch.expire(now + MEMORY);
         add(&mut sketch, 0..10, now + MEMORY);
-        assert_eq!(sketch.count(), 10, "small numbers are exact again");
+        assert_eq!(sketch.units(), 10, "small numbers are exact again");
     }
 }

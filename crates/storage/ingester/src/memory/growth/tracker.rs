@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use capacity::{Charge, SERIES_BYTES};
 use head::{HeadView, NewSeries, SeriesKind};
 use model::{ShardId, TenantId};
 use proto::pressure as wire;
@@ -17,7 +18,7 @@ use super::scope::Scope;
 use super::search::{self, Change, Count};
 use super::share::ShareOfOthers;
 use super::sketch::{Example, Sketch};
-use crate::memory::budget::{Line, Room, SERIES_BYTES};
+use crate::memory::budget::{Line, Room};
 
 /// The most culprits of a node. Further ones take the reserve like any other sender.
 const MOST_CULPRITS: usize = 32;
@@ -60,6 +61,17 @@ struct Wanted<'a> {
     hash: u64,
 }
 
+impl Wanted<'_> {
+    fn bytes(&self) -> u64 {
+        self.series.charge.bytes()
+    }
+
+    /// By how much the series makes its scopes grow.
+    fn growth(&self) -> i64 {
+        self.series.charge.units().into()
+    }
+}
+
 /// A time of pressure, with the growth since its beginning.
 struct Episode {
     census: Census,
@@ -75,7 +87,7 @@ struct Episode {
 /// A series that has got memory.
 struct Admitted {
     leaf: Scope,
-    bytes: u64,
+    charge: Charge,
     /// The [`Decision::pending`] of the series' record.
     pending: Weak<()>,
 }
@@ -159,7 +171,7 @@ impl Tracker {
         episode.notable = episode.notable.max(notable_growth(room));
         self.culprits.retain_mut(|culprit| {
             let count = episode.census.count(culprit.scope);
-            if culprit.found_at.is_none() && culprit.refused.count().cast_signed() >= episode.notable {
+            if culprit.found_at.is_none() && culprit.refused.units().cast_signed() >= episode.notable {
                 // This node has taken over the shards of the node that found the culprit, which may stop reporting it.
                 (culprit.names.alive_before, culprit.names.ended_before) = (count.alive.unsigned_abs(), count.ended.unsigned_abs());
                 culprit.found_at = Some(now);
@@ -197,12 +209,11 @@ impl Tracker {
     /// Whether series that belong to no culprit would enter the reserve, and enough has happened since the last search.
     fn is_search_due(&self, wanted: &[Wanted<'_>], room: Room, now: Instant) -> bool {
         let Some(episode) = &self.episode else { return false };
-        let unexplained = || wanted.iter().filter(|it| self.culprit_of(it.leaf).is_none());
-        let count = unexplained().count() as i64;
+        let growth: i64 = wanted.iter().filter(|it| self.culprit_of(it.leaf).is_none()).map(Wanted::growth).sum();
         let is_stale = episode
             .last_search
-            .is_none_or(|(at, offered)| now >= at + SEARCH_INTERVAL || 8 * (offered + count) >= episode.notable);
-        count > 0 && is_stale && unexplained().map(|it| bytes_of(it.series)).sum::<u64>() > room.bytes_before_search()
+            .is_none_or(|(at, offered)| now >= at + SEARCH_INTERVAL || 8 * (offered + growth) >= episode.notable);
+        is_stale && growth.unsigned_abs() * SERIES_BYTES > room.bytes_before_search()
     }
 
     /// Decides which series of an offer are admitted.
@@ -212,7 +223,7 @@ impl Tracker {
         let mut unexplained = 0;
         for series in &wanted {
             if self.culprit_of(series.leaf).is_none() {
-                unexplained += 1;
+                unexplained += series.growth();
                 self.offered.add(series.hash, || example(offer, series));
             }
         }
@@ -232,15 +243,15 @@ impl Tracker {
         let mut decision = Decision::default();
         // The copies of split series are not reserved, because they must not take the reserve from other senders.
         let continued = offer.series.iter().filter(|series| series.kind == SeriesKind::Continued);
-        let continued_bytes: u64 = continued.map(bytes_of).sum();
+        let continued_bytes: u64 = continued.map(|series| series.charge.bytes()).sum();
         let mut ranked: Vec<_> = wanted.into_iter().map(|series| (self.culprit_of(series.leaf), series)).collect();
         let unapplied = self.episode.iter().flat_map(|episode| episode.admitted.values());
         let unapplied = unapplied.filter(|it| it.is_pending() && self.culprit_of(it.leaf).is_none());
         let offered = ranked.iter().filter(|(culprit, _)| culprit.is_none());
         let share_of_others = ShareOfOthers::new(
             room,
-            unapplied.map(|it| (it.leaf, it.bytes)),
-            offered.map(|(_, it)| (it.leaf, bytes_of(it.series))),
+            unapplied.map(|it| (it.leaf, it.charge.bytes())),
+            offered.map(|(_, it)| (it.leaf, it.bytes())),
         );
         ranked.sort_by_key(|(culprit, it)| {
             (culprit.is_some(), it.series.kind != SeriesKind::Report, share_of_others.is_of_large_job(it.leaf))
@@ -255,14 +266,15 @@ impl Tracker {
             };
             self.last_culprit_offer = self.last_culprit_offer.max(culprit.and(Some(offer.now)));
             let sketch = culprit.map_or(&mut self.refused, |at| &mut self.culprits[at].refused);
-            let bytes = bytes_of(series.series);
+            let bytes = series.bytes();
             if decision.admitted_bytes + bytes <= free_bytes {
                 decision.admitted_series += 1;
                 decision.admitted_bytes += bytes;
                 sketch.remove(series.hash);
                 if let Some(episode) = &mut self.episode {
                     let pending = Arc::downgrade(&decision.pending);
-                    episode.admitted.insert(series.hash, Admitted { leaf: series.leaf, bytes, pending });
+                    let admitted = Admitted { leaf: series.leaf, charge: series.series.charge, pending };
+                    episode.admitted.insert(series.hash, admitted);
                 }
             } else {
                 refused.entry((line, culprit)).or_default().push(series.series.position);
@@ -284,7 +296,7 @@ impl Tracker {
     fn share_of(&self, culprit: &Culprit, room: Room) -> u64 {
         let share_bytes = room.cautious_share_bytes(Line::Reserve);
         match &self.episode {
-            Some(episode) if culprit.refused.count() * SERIES_BYTES > 2 * share_bytes && share_bytes > 0 => {
+            Some(episode) if share_bytes > 0 && culprit.refused.units() * SERIES_BYTES > 2 * share_bytes => {
                 let lost_series = episode.census.loss_of(|leaf| self.culprit_of(leaf).is_none());
                 share_bytes.saturating_sub(lost_series * room.series_bytes / room.copies)
             }
@@ -331,11 +343,13 @@ impl Tracker {
         let mut leaves = episode.census.leaves();
         let offered: BTreeSet<u64> = wanted.iter().map(|series| series.hash).collect();
         let refused = self.refused.examples().iter().filter(|(hash, _)| !offered.contains(hash));
-        let refused = refused.map(|(_, example)| (example.leaf, self.refused.weight().cast_signed()));
-        let admitted =
-            episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash)).map(|(_, series)| (series.leaf, 1));
-        for (leaf, count) in refused.chain(admitted).chain(wanted.iter().map(|series| (series.leaf, offered_weight))) {
-            leaves.entry(leaf).or_default().now.alive += count;
+        let refused_weight = self.refused.weight().cast_signed();
+        let refused = refused.map(|(_, example)| (example.leaf, refused_weight * i64::from(example.charge.units())));
+        let admitted = episode.admitted.iter().filter(|(hash, _)| !offered.contains(hash));
+        let admitted = admitted.map(|(_, series)| (series.leaf, series.charge.units().into()));
+        let wanted = wanted.iter().map(|series| (series.leaf, offered_weight * series.growth()));
+        for (leaf, growth) in refused.chain(admitted).chain(wanted) {
+            leaves.entry(leaf).or_default().now.alive += growth;
         }
         leaves
     }
@@ -387,13 +401,9 @@ fn example(offer: &Offer<'_>, wanted: &Wanted<'_>) -> Example {
         tenant: offer.tenant.clone(),
         labels: wanted.series.labels.clone(),
         leaf: wanted.leaf,
+        charge: wanted.series.charge,
         seen_at: offer.now,
     }
-}
-
-/// The estimated memory of a new series.
-pub(crate) fn bytes_of(series: &NewSeries) -> u64 {
-    SERIES_BYTES.max(series.labels.size_bytes() as u64)
 }
 
 /// By how many series a scope must grow to be a culprit: a twentieth of the limit, or less if little of the reserve is left.

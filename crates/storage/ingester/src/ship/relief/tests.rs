@@ -1,7 +1,7 @@
 use stdx::Clock;
 
 use super::*;
-use crate::memory::budget::{Fill, SERIES_BYTES};
+use crate::memory::budget::Fill;
 
 const WINDOW: Duration = Duration::from_secs(7200);
 const END: Timestamp = Timestamp(1000);

@@ -1,6 +1,6 @@
 use head::{Head, HeadLimits};
-use model::{Labels, Timestamp, Value};
-use record::{PushOptions, PushedBatch, RecordLimits};
+use model::{Histogram, Labels, Span, Timestamp, Value};
+use record::{PushOptions, PushedBatch, RecordLimits, StartUse};
 use stdx::Clock;
 
 use super::*;
@@ -9,6 +9,8 @@ use crate::memory::growth::census::{ShardHead, TenantEndings};
 use crate::memory::growth::sketch;
 
 const CAPACITY: u64 = 10_000;
+/// What the first series of a head are charged for the names of their labels. The heads have this much room in addition.
+const NAME_UNITS: u64 = 4;
 
 /// A node with one shard, whose heads have room for [`CAPACITY`] series.
 struct Node {
@@ -33,7 +35,8 @@ impl Node {
     }
 
     fn room(&self) -> Room {
-        let fill = Fill { needed_bytes: self.head.series_count() * SERIES_BYTES, limit_bytes: CAPACITY * SERIES_BYTES };
+        let needed_bytes = self.head.charged_units().saturating_sub(NAME_UNITS) * SERIES_BYTES;
+        let fill = Fill { needed_bytes, limit_bytes: CAPACITY * SERIES_BYTES };
         Room {
             fill,
             lasting_fill: fill,
@@ -59,15 +62,19 @@ impl Node {
         self.tracker.review(self.room(), true, self.now);
     }
 
-    /// Offers series as a leader does. Returns how many were refused, and the first reason.
     fn offer(&mut self, all: &[Labels]) -> (u32, String) {
+        self.offer_with(all, &Value::Float(1.0))
+    }
+
+    /// Offers series with a value as a leader does. Returns how many were refused, and the first reason.
+    fn offer_with(&mut self, all: &[Labels], value: &Value) -> (u32, String) {
         let mut batch = PushedBatch::default();
         for labels in all {
             batch.begin(labels.borrowed());
-            batch.add_sample(1, Value::Float(1.0), 0);
+            batch.add_sample(1, value.clone(), 0);
         }
         let (tenant, view, site_label) = (TenantId::default(), self.head.view(), SiteLabel::default());
-        let series = view.new_pushed_series(&tenant, &batch);
+        let series = view.new_pushed_series(&tenant, &batch, StartUse::Keep);
         let offer = Offer {
             tenant: &tenant,
             series: &series,
@@ -77,7 +84,7 @@ impl Node {
             now: self.now,
         };
         let mut limits = RecordLimits::default();
-        if series.len() as u64 * SERIES_BYTES > self.room().share_bytes(Line::Pressure) {
+        if series.iter().map(|it| it.charge.bytes()).sum::<u64>() > self.room().share_bytes(Line::Pressure) {
             if self.tracker.needs_count(&offer, self.room()) {
                 self.count();
             }
@@ -116,7 +123,29 @@ async fn only_the_culprit_is_refused_and_its_label_is_named() {
     assert_eq!(node.offer(&series("us", "logins", "new", 300)).0, 0);
     assert_eq!(node.offer(&series("eu", "orders", "new", 150)).0, 0);
     assert_eq!(node.offer(&series("eu", "logins", "new", 10)).0, 10);
-    assert!((6000..8000).contains(&node.tracker.culprits[0].refused.count()));
+    assert!((6000..8000).contains(&node.tracker.culprits[0].refused.units()));
+}
+
+#[tokio::test]
+async fn few_large_series_are_a_culprit_whether_they_come_at_once_or_one_by_one() {
+    let positive_spans = vec![Span { offset: 0, length: 40 }];
+    let histogram = Histogram { count: 40.0, positive_spans, positive_buckets: vec![1.0; 40], ..Histogram::default() };
+    let with_long_value = |labels: &Labels| {
+        let query = format!("{:4000}", labels.value("user"));
+        Labels::from_pairs(labels.iter().chain([("user", query.as_str())]))
+    };
+    let short = series("eu", "latency", "new", 1500);
+    let long: Vec<Labels> = short.iter().map(with_long_value).collect();
+    for (all, value) in [(&short[..400], Value::Histogram(Arc::new(histogram))), (&long, Value::Float(1.0))] {
+        for record_series in [1, all.len()] {
+            let mut node = Node::new();
+            let offered = all.chunks(record_series).map(|some| node.offer_with(some, &value).1);
+            let reason = offered.reduce(|_, last| last).unwrap();
+            assert!(reason.contains("the metric latency "), "{reason}");
+            assert!((8_900..=9_000 + NAME_UNITS).contains(&node.head.charged_units()), "{}", node.head.charged_units());
+            assert_eq!(node.offer(&series("us", "orders", "new", 300)).0, 0);
+        }
+    }
 }
 
 #[tokio::test]
@@ -129,7 +158,7 @@ async fn a_backlog_that_repeats_its_new_series_is_no_growth() {
         batch.add_sample(1, Value::Float(1.0), 0);
     }
     let (tenant, view, site_label) = (TenantId::default(), node.head.view(), SiteLabel::default());
-    let series = view.new_pushed_series(&tenant, &batch);
+    let series = view.new_pushed_series(&tenant, &batch, StartUse::Keep);
     let offer = Offer {
         tenant: &tenant,
         series: &series,
@@ -170,7 +199,7 @@ impl Backlog {
             batch.add_sample(1, Value::Float(1.0), 0);
         }
         let (tenant, view, site_label) = (&TenantId::default(), &self.node.head.view(), &SiteLabel::default());
-        let series = &view.new_pushed_series(tenant, &batch);
+        let series = &view.new_pushed_series(tenant, &batch, StartUse::Keep);
         let offer = Offer { tenant, series, is_pushed: false, view, site_label, now: self.node.now };
         let decision = self.node.tracker.decide(&offer, self.room);
         self.room.reserved_bytes += decision.admitted_bytes;
@@ -350,7 +379,7 @@ async fn a_site_that_grows_evenly_gets_the_whole_limit() {
     assert_eq!(node.head.series_count(), CAPACITY);
     assert!(reason.contains("--storage.memory-limit"), "{reason}");
     node.wait(Duration::from_secs(5));
-    assert!(node.tracker.culprits.is_empty() && node.tracker.refused.count() > 1000);
+    assert!(node.tracker.culprits.is_empty() && node.tracker.refused.units() > 1000);
 }
 
 #[tokio::test]

@@ -1,0 +1,105 @@
+//! Heads admit series by the memory that these will take.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster_state::ClusterParams;
+use distributor::{Config, Distributor, PushedSeries};
+use futures::future::join_all;
+use model::{Histogram, Labels, RingName, Sample, Span, TenantId, Timestamp, Value};
+use series::Samples;
+use sim::{Node, Outsider, World, virtual_clock};
+use stdx::{Clock, Rng, Tasks};
+use telemetry::Registry;
+
+/// The heads of each ingester have room for this many ordinary series.
+const CAPACITY: u32 = 10_000;
+const LIMIT_BYTES: u64 = CAPACITY as u64 * 600;
+
+/// Three ingesters, and a client that pushes.
+struct Bench {
+    nodes: Vec<Node>,
+    outsider: Outsider,
+    distributor: Distributor,
+    clock: Clock,
+    tasks: Tasks,
+}
+
+impl Bench {
+    async fn start() -> Self {
+        let (clock, tasks) = (virtual_clock(1_790_000_000_000), Tasks::new());
+        let params = ClusterParams { shards: 4, replication: 3, block_window_ms: 7_200_000 };
+        let mut world = World::new(&["a", "b", "c"], params, clock.clone());
+        world.memory_limit_bytes = LIMIT_BYTES;
+        let nodes = world.start_all().await;
+        let outsider = world.outsider();
+        outsider.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
+        let (routes, peers) = (Arc::new(outsider.client.clone()), outsider.nodes().clone());
+        let rng = Rng::from_seed(1);
+        let distributor =
+            Distributor::new(Config::default(), peers, routes, clock.clone(), rng, &Registry::new(), &tasks);
+        let bench = Self { nodes, outsider, distributor, clock, tasks };
+        assert!(bench.push("old", "up", 0..100, Value::Float(1.0)).await.is_empty());
+        // The ingesters learn with their heartbeats how many shards they lead.
+        bench.clock.sleep(Duration::from_secs(3)).await;
+        bench
+    }
+
+    /// Pushes a sample of some series, and repeats it as a receiver does. Returns the reasons for which the receiver answers 400.
+    async fn push(&self, site: &str, metric: &str, users: Range<u32>, value: Value) -> BTreeSet<String> {
+        let mut samples = Samples::default();
+        samples.push(&Sample { timestamp: Timestamp(self.clock.wall_ms()), value }, 0);
+        let series_of = |user: u32| PushedSeries {
+            labels: Labels::from_pairs([("__name__", metric), ("cluster", site), ("user", &user.to_string())]),
+            samples: samples.clone(),
+            exemplars: Vec::new(),
+        };
+        let series: Vec<PushedSeries> = users.map(series_of).collect();
+        for _ in 0..60 {
+            let answers = self.distributor.push(&TenantId::default(), &RingName::default(), &series).unwrap().await;
+            let rejected = answers.into_iter().flat_map(|answer| answer.unwrap().rejected);
+            let reasons: BTreeSet<String> = rejected.map(|rejected| rejected.reason).collect();
+            if !reasons.contains(record::WAITS_FOR_ROOM) {
+                return reasons;
+            }
+            self.clock.sleep(Duration::from_secs(1)).await;
+        }
+        panic!("series of {site} wait for room forever");
+    }
+
+    async fn stop(self) {
+        self.tasks.stop();
+        self.tasks.wait().await;
+        join_all(self.nodes.into_iter().map(Node::kill)).await;
+        self.outsider.stop().await;
+    }
+}
+
+fn histogram(buckets: u32, count_of_each: u32) -> Value {
+    Value::Histogram(Arc::new(Histogram {
+        count: (buckets * count_of_each).into(),
+        positive_spans: vec![Span { offset: 0, length: buckets }],
+        positive_buckets: vec![count_of_each.into(); buckets as usize],
+        ..Histogram::default()
+    }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_exploding_histogram_stays_within_the_limit_and_leaves_the_reserve_to_others() {
+    let bench = Bench::start().await;
+    let mut reasons = BTreeSet::new();
+    for step in 1..=31 {
+        reasons = bench.push("eu", "latency", 0..20 * step, histogram(150, step)).await;
+        bench.clock.sleep(Duration::from_secs(1)).await;
+    }
+    assert!(!reasons.is_empty() && reasons.iter().all(|it| it.contains("the metric latency")), "{reasons:?}");
+    assert_eq!(bench.push("us", "orders", 0..200, Value::Float(1.0)).await, BTreeSet::new());
+    // The heads are measured every five seconds.
+    bench.clock.sleep(Duration::from_secs(10)).await;
+    let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
+    let measured = Vec::from_iter(status.nodes.iter().map(|node| node.memory_bytes));
+    assert!(measured.iter().all(|bytes| (LIMIT_BYTES / 3..LIMIT_BYTES).contains(bytes)), "{measured:?}");
+    bench.stop().await;
+}
