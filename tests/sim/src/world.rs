@@ -54,7 +54,7 @@ pub struct World {
     /// The limit of the heads, on nodes that start from now on.
     pub memory_limit_bytes: u64,
     /// Whether blocks are merged into runs.
-    pub(crate) has_compaction: bool,
+    pub has_compaction: bool,
     /// Whether ingesters do little work in the background, which saves time in tests of other roles.
     pub(crate) is_idle: bool,
     pub(crate) timing: Timing,

@@ -34,6 +34,8 @@ pub const SITES: u32 = 7;
 pub const PUSHING_SITES: u32 = 8;
 /// From this level on, a new cluster limits its history to a share of the volume of its bucket.
 pub const DEFAULT_SIZE_LIMIT: u32 = 10;
+/// From this level on, a shard that has dropped samples early removes the exemplars of deletions.
+pub const DELETED_EXEMPLARS: u32 = 10;
 
 /// The level of binaries and states that have no levels and report 0.
 const FIRST: u32 = 1;

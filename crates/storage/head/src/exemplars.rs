@@ -184,15 +184,17 @@ impl Exemplars {
         }
     }
 
-    /// The exemplars up to a time.
-    pub(crate) fn until(&self, time: Timestamp) -> Self {
+    /// Keeps only the exemplars for whose tenant, series and time a function is true.
+    pub(crate) fn retain(&mut self, is_kept: impl Fn(&TenantId, &Labels, Timestamp) -> bool) {
         let Saved { series, exemplars } = self.to_saved();
         let mut kept = Self::default();
-        for (at, sent) in exemplars.iter().filter(|(_, sent)| sent.exemplar.timestamp <= time) {
+        for (at, sent) in &exemplars {
             let (tenant, labels) = series[*at as usize];
-            kept.put_saved(tenant, labels, sent);
+            if is_kept(tenant, labels, sent.exemplar.timestamp) {
+                kept.put_saved(tenant, labels, sent);
+            }
         }
-        kept
+        *self = kept;
     }
 
     fn has_series(&self, key: &Key) -> bool {

@@ -14,10 +14,11 @@ mod surveys;
 pub(crate) mod view;
 mod windows;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::OrdMap;
-use model::TenantId;
+use model::{Labels, Matcher, TenantId, TimeRange};
 
 use crate::cuts::Cuts;
 use crate::encoding::granules::{Closed, Granules};
@@ -136,6 +137,22 @@ impl Head {
         let is_later = version > self.deletions_version;
         self.deletions_version = self.deletions_version.max(version);
         is_later
+    }
+
+    /// Removes the exemplars of a tenant in a range whose series pass all matchers of one of the selectors. Returns whether there were
+    /// any. Scans all exemplars of the tenant.
+    pub fn delete_exemplars(&mut self, tenant: &TenantId, selectors: &[Vec<Matcher>], range: TimeRange) -> bool {
+        if range.is_empty() {
+            return false;
+        }
+        let found = self.exemplars.select(tenant, selectors, range.start().as_ms()..=range.end().as_ms() - 1);
+        let deleted: BTreeSet<Labels> = found.into_iter().map(|(series, _)| series).collect();
+        if deleted.is_empty() {
+            return false;
+        }
+        self.exemplars
+            .retain(|owner, series, time| !(owner == tenant && range.contains(time) && deleted.contains(series)));
+        true
     }
 
     /// Changes a tenant, which is added if it is new, and lists the granules that the change closes for the next cut.

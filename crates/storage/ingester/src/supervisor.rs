@@ -213,6 +213,8 @@ impl Supervisor {
         tasks.spawn_until_stopped("shard-sites", site_hints::keep_registered(replica.clone(), client.clone()));
         let announcing = deletions::announce(replica.clone(), client.clone(), replicas.clock().clone());
         tasks.spawn_until_stopped("shard-deletions", announcing);
+        let removing = deletions::remove_exemplars(replica.clone(), client.clone(), replicas.clock().clone());
+        tasks.spawn_until_stopped("shard-exemplars", removing);
         tasks.spawn_until_stopped("shard-retirement", note_when_shipped(replica.clone(), client.clone()));
         tasks.spawn_until_stopped("shard-ship", ship::run(env.shipping.clone(), replica.clone()));
     }

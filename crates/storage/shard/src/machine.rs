@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use bytes::Bytes;
 use consensus::{SnapshotReader, SnapshotWriter, StateMachine, TooNew};
 use head::{Head, HeadLimits, HeadView, SegmentError, SegmentFile, SlotPiece};
-use model::Slot;
+use model::{Slot, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::entry::entry::Entry as Command;
@@ -100,8 +100,14 @@ impl ShardMachine {
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
-        let only_appends =
-            matches!(command, Command::Batch(_) | Command::Digest(_) | Command::Collect(_) | Command::Grant(_));
+        let only_appends = matches!(
+            command,
+            Command::Batch(_)
+                | Command::Digest(_)
+                | Command::Collect(_)
+                | Command::Grant(_)
+                | Command::DeleteExemplars(_)
+        );
         self.head.begin_entry(log_index, only_appends);
         let changed = match command {
             Command::Batch(batch) => return records::apply(&mut self.head, batch),
@@ -144,6 +150,10 @@ impl ShardMachine {
                 true
             }
             Command::DeletionsVersion(version) => self.head.note_deletions(*version),
+            Command::DeleteExemplars(deletion) => match self.delete_exemplars(deletion) {
+                Ok(changed) => changed,
+                Err(why) => return vec![malformed(why)],
+            },
             Command::Limits(limits) => {
                 self.head.set_limits(HeadLimits {
                     window_ms: limits.block_window_ms.max(1),
@@ -168,6 +178,13 @@ impl ShardMachine {
 
     fn grant_quota(&mut self, grant: &quota::Grant) -> Result<bool, Malformed> {
         self.head.grant_quota(&tenant_of(&grant.tenant)?, grant).map_err(Malformed::new)
+    }
+
+    fn delete_exemplars(&mut self, deletion: &entry::DeleteExemplars) -> Result<bool, Malformed> {
+        let selectors = deletion.selectors.iter().map(|selector| head::matchers_from_proto(&selector.matchers));
+        let selectors = selectors.collect::<Result<Vec<_>, _>>().map_err(Malformed::new)?;
+        let range = TimeRange::new(Timestamp(deletion.start_ms), Timestamp(deletion.end_ms));
+        Ok(self.head.delete_exemplars(&tenant_of(&deletion.tenant)?, &selectors, range))
     }
 
     fn adopt(&mut self, adopt: &entry::Adopt) -> Result<bool, Malformed> {

@@ -161,6 +161,12 @@ fn the_additions_of_level_6_keep_their_bytes() {
     }
     let rewind = entry::Rewind { now_ms: 1, shipped_until_ms: 2, last_shipped: 3 };
     check(&entry::Entry { entry: Some(Command::Rewind(rewind)) }, b"\x82\x05\x06\x08\x01\x10\x02\x18\x03");
+    let selectors = vec![entry::delete_exemplars::Selector::default()];
+    let deletion = entry::DeleteExemplars { tenant: "t".to_owned(), selectors, start_ms: 1, end_ms: 2 };
+    check(
+        &entry::Entry { entry: Some(Command::DeleteExemplars(deletion)) },
+        b"\x72\x09\x0a\x01t\x12\x00\x18\x02\x20\x04",
+    );
     check(&entry::Shipped { keep_alive_timed: true, ..Default::default() }, b"\x88\x05\x01");
     check(&entry::Shipped { keep_exposed_timed: true, ..Default::default() }, b"\x98\x05\x01");
     check(&entry::Shipped { keep_after_cut: true, ..Default::default() }, b"\x80\x05\x01");

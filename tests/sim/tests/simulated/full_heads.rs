@@ -5,11 +5,14 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster_state::ClusterParams;
+use cluster_state::{ClusterParams, Deletion, LifecycleChange};
 use distributor::{Config, Distributor, PushedSeries};
 use futures::future::join_all;
-use model::{Histogram, Labels, RingName, Sample, Span, TenantId, Timestamp, Value};
-use series::Samples;
+use model::{
+    Exemplar, Histogram, Labels, Matcher, RingName, STALE_NAN, Sample, Selector, Span, TenantId, TimeRange, Timestamp,
+    Value,
+};
+use series::{Budget, Consistency, ExemplarQuery, Samples};
 use sim::{Node, Outsider, World, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
 use telemetry::Registry;
@@ -33,6 +36,7 @@ impl Bench {
         let params = ClusterParams { shards: 4, replication: 3, block_window_ms: 7_200_000 };
         let mut world = World::new(&["a", "b", "c"], params, clock.clone());
         world.memory_limit_bytes = LIMIT_BYTES;
+        world.has_compaction = true;
         let nodes = world.start_all().await;
         let outsider = world.outsider();
         outsider.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
@@ -67,6 +71,48 @@ impl Bench {
             self.clock.sleep(Duration::from_secs(1)).await;
         }
         panic!("series of {site} wait for room forever");
+    }
+
+    /// Pushes a sample with an exemplar.
+    async fn push_exemplar(&self, metric: &str) {
+        let timestamp = Timestamp(self.clock.wall_ms());
+        let mut samples = Samples::default();
+        samples.push(&Sample { timestamp, value: Value::Float(1.0) }, 0);
+        let exemplars = vec![Exemplar { labels: Labels::from_pairs([("trace", "a")]), value: 1.0, timestamp }];
+        let labels = Labels::from_pairs([("__name__", metric), ("cluster", "eu")]);
+        let series = [PushedSeries { labels, samples, exemplars }];
+        let answers = self.distributor.push(&TenantId::default(), &RingName::default(), &series).unwrap().await;
+        assert!(answers.into_iter().all(|answer| answer.unwrap().rejected.is_empty()));
+    }
+
+    /// The metrics that have exemplars.
+    async fn metrics_with_exemplars(&self) -> Vec<String> {
+        let selectors = [vec![Matcher::equal("cluster", "eu")]].into();
+        let query = ExemplarQuery { selectors, start: Timestamp(0), end: Timestamp::MAX };
+        let found = self.outsider.storage(Consistency::Strong).exemplars(query, &Budget::unlimited()).await.unwrap();
+        found.iter().map(|series| series.labels.metric().to_owned()).collect()
+    }
+
+    /// Requests the deletion of a metric.
+    async fn delete(&self, id: u64, metric: &str) {
+        let selectors = vec![Selector([Matcher::equal("__name__", metric)].into())];
+        let deletion = Deletion::request(id, TenantId::default(), selectors, TimeRange::ALL);
+        self.change(LifecycleChange::Delete(deletion)).await;
+    }
+
+    async fn change(&self, change: LifecycleChange) {
+        self.outsider.querier.change_deletions(&TenantId::default(), change).await.unwrap();
+    }
+
+    /// Waits until a condition holds, for at most some minutes.
+    async fn wait_until(&self, what: &str, holds: impl AsyncFn() -> bool) {
+        for _ in 0..120 {
+            if holds().await {
+                return;
+            }
+            self.clock.sleep(Duration::from_secs(5)).await;
+        }
+        panic!("it never happens that {what}");
     }
 
     async fn stop(self) {
@@ -119,5 +165,37 @@ async fn an_exploding_histogram_stays_within_the_limit_and_leaves_the_reserve_to
     let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
     let measured = Vec::from_iter(status.nodes.iter().map(|node| node.memory_bytes));
     assert!(measured.iter().all(|bytes| (LIMIT_BYTES / 3..LIMIT_BYTES).contains(bytes)), "{measured:?}");
+    bench.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
+    let bench = Bench::start().await;
+    for metric in ["canceled", "deleted_after", "deleted_before", "kept"] {
+        bench.push_exemplar(metric).await;
+    }
+    bench.clock.sleep(Duration::from_secs(1)).await;
+    bench.delete(1, "canceled").await;
+    bench.delete(2, "deleted_before").await;
+    bench.change(LifecycleChange::Begin(vec![2])).await;
+    // The series of all shards end, so that all shards drop early, and the deletions can be completed.
+    for value in [1.0, STALE_NAN] {
+        for site in ["eu", "old"] {
+            bench.push(site, "logins", 0..CAPACITY * 42 / 100, Value::Float(value)).await;
+        }
+        bench.clock.sleep(Duration::from_secs(1)).await;
+    }
+    let has_dropped = async || {
+        let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
+        status.nodes.iter().flat_map(|node| &node.replicas).all(|replica| replica.series_count < 200)
+    };
+    bench.wait_until("the ended series are dropped", has_dropped).await;
+    bench.change(LifecycleChange::Cancel(1)).await;
+    bench.delete(3, "deleted_after").await;
+    bench.change(LifecycleChange::Begin(vec![3])).await;
+    assert_eq!(bench.metrics_with_exemplars().await, ["canceled", "kept"]);
+    let are_completed = async || bench.outsider.client.state().lifecycle.deletions.is_empty();
+    bench.wait_until("the deletions are completed", are_completed).await;
+    assert_eq!(bench.metrics_with_exemplars().await, ["canceled", "kept"]);
     bench.stop().await;
 }

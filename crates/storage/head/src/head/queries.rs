@@ -162,8 +162,6 @@ impl HeadView {
         selectors: &[Vec<Matcher>],
         times_ms: RangeInclusive<i64>,
     ) -> Vec<(Labels, Vec<Exemplar>)> {
-        // A deletion is forgotten when the head has dropped its samples, but their exemplars are still in the buffer then.
-        let held_from_ms = if self.0.deletions_version > 0 { self.0.held_from_ms } else { i64::MIN };
-        self.0.exemplars.select(tenant, selectors, held_from_ms.max(*times_ms.start())..=*times_ms.end())
+        self.0.exemplars.select(tenant, selectors, times_ms)
     }
 }

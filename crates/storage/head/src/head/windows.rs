@@ -91,7 +91,7 @@ impl Head {
             self.retained_from_ms = self.retained_from_ms.min(self.held_from_ms);
         }
         // Exemplars in the future would make all others out of order.
-        self.exemplars = self.exemplars.until(Timestamp(now_ms).saturating_add(TOLERANCE));
+        self.exemplars.retain(|_, _, time| time <= Timestamp(now_ms).saturating_add(TOLERANCE));
         for tenant in self.tenants.keys().cloned().collect::<Vec<_>>() {
             self.with_tenant(&tenant, |head, closed| rewind_tenant(head, Timestamp(now_ms), closed));
         }

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test stops where something fails")]
 
 use head::{Head, HeadLimits, MemoryUse, SegmentFile};
-use model::{Exemplar, Labels, STALE_NAN, TenantId, TimeRange, Timestamp, Value};
+use model::{Exemplar, Labels, Matcher, STALE_NAN, TenantId, TimeRange, Timestamp, Value};
 use proto::entry::Shipped;
 use record::{
     COLLIDING_SAMPLE, COLLISIONS, INTERRUPTING_MARKER, OUT_OF_BOUNDS, OUT_OF_ORDER_SAMPLE, PushOptions, PushedSeries,
@@ -275,4 +275,31 @@ fn exemplars_have_the_window_of_their_record() {
         };
         assert_eq!([20, 16, 14].map(push), refused, "level {feature_level}");
     }
+}
+
+#[test]
+fn a_deletion_removes_the_exemplars_of_its_tenant_series_and_times() {
+    let mut head = Head::new(HeadLimits { max_exemplars: 100, ..HeadLimits::default() });
+    let tenants = ["a", "b"].map(|name| TenantId::new(name).unwrap());
+    let mut batch = record::PushedBatch::default();
+    for metric in ["deleted", "kept"] {
+        batch.begin(Labels::from_pairs([("__name__", metric)]).borrowed());
+        batch.add_sample(3, Value::Float(1.0), 0);
+        for time_ms in 1..=3 {
+            let exemplar = Exemplar { labels: Labels::empty(), value: 1.0, timestamp: Timestamp(time_ms) };
+            batch.add_exemplar(SentExemplar { exemplar, is_timed: true });
+        }
+    }
+    for tenant in &tenants {
+        head.append_pushed(tenant, batch.iter(), &PushOptions::default());
+    }
+    let (selectors, range) =
+        ([vec![Matcher::equal("__name__", "deleted")]], TimeRange::new(Timestamp(2), Timestamp(3)));
+    assert!(head.delete_exemplars(&tenants[0], &selectors, range));
+    assert!(!head.delete_exemplars(&tenants[0], &selectors, range), "the entry is repeated");
+    let times_of = |tenant| {
+        let found = head.view().exemplars(tenant, &[Vec::new()], 0..=9);
+        Vec::from_iter(found.iter().flat_map(|(_, all)| all).map(|exemplar| exemplar.timestamp.as_ms()))
+    };
+    assert_eq!(tenants.each_ref().map(times_of), [vec![1, 3, 1, 2, 3], vec![1, 2, 3, 1, 2, 3]]);
 }

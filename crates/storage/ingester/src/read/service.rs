@@ -141,7 +141,8 @@ impl Select for SelectService {
         let selectors = request.selectors.into_iter().map(|selector| selector.matchers);
         let (selectors, _charge) = self.compile(&tenant, selectors.collect()).await?;
         let (_, view) = self.view(ShardId(request.shard), consistency).await?;
-        let times = request.start_ms..=request.end_ms;
+        let first_shown = exemplars::first_shown(&view, self.0.feature_level());
+        let times = request.start_ms.max(first_shown.as_ms())..=request.end_ms;
         let account = self.0.quotas().account(&tenant);
         let read = move || exemplars::reply(view.exemplars(&tenant, &selectors, times), request.limit_bytes);
         Ok(Response::new(account.run(self.0.reading().run(read)).await))
