@@ -113,7 +113,7 @@ services:
     volumes: ["compactor:/data", "tls:/tls:ro"]
 
   alertmanager-1: &alertmanager
-    image: prom/alertmanager:v0.34.1
+    image: prom/alertmanager:v0.35.1
     restart: unless-stopped
     command:
       - --config.file=/etc/alertmanager/alertmanager.yml
@@ -130,7 +130,7 @@ services:
     ports: []
 
   store:
-    image: versity/versitygw:v1.8.0
+    image: versity/versitygw:v1.12.0
     restart: unless-stopped
     command: ["--port", ":9000", "posix", "/store"]
     environment:
@@ -152,16 +152,16 @@ services:
 
   # A bucket of the store is a folder.
   make-bucket:
-    image: busybox:1.37
+    image: busybox:1.38
     command: ["mkdir", "-p", "/store/ringwood"]
     volumes: ["store:/store"]
 
   node-exporter:
-    image: prom/node-exporter:v1.9.1
+    image: prom/node-exporter:v1.13.1
     restart: unless-stopped
 
   grafana:
-    image: grafana/grafana:12.3.0
+    image: grafana/grafana:13.2.3
     restart: unless-stopped
     environment:
       GF_AUTH_ANONYMOUS_ENABLED: "true"

@@ -366,7 +366,7 @@ gateway:
 
 # The stand-in for object storage. Its key is generated, in the Secret <release>-store-keys.
 store:
-  image: {registry: "", repository: versity/versitygw, tag: v1.8.0, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: versity/versitygw, tag: v1.12.0, digest: "", pullPolicy: IfNotPresent}
   # Unless you change these, it gets the class of prometheus.prometheusSpec.storageSpec, and its size if that is larger.
   persistentVolume: {size: 50Gi, storageClassName: ""}
   resources:
@@ -441,7 +441,7 @@ additionalPrometheusRulesMap: {}
 
 alertmanager:
   enabled: true
-  image: {registry: "", repository: prom/alertmanager, tag: v0.34.1, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: prom/alertmanager, tag: v0.35.1, digest: "", pullPolicy: IfNotPresent}
   # Accepts a StatefulSet whose name has more than 52 characters, although Kubernetes may refuse its pods. It is for a release that
   # already has such a name.
   allowLongName: false
@@ -520,20 +520,20 @@ kubeProxy: {}
 
 nodeExporter:
   enabled: true
-  image: {registry: "", repository: prom/node-exporter, tag: v1.9.1, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: prom/node-exporter, tag: v1.13.1, digest: "", pullPolicy: IfNotPresent}
   port: 9100
   resources:
     requests: {cpu: 20m, memory: 32Mi}
 kubeStateMetrics:
   enabled: true
   # The default registry is registry.k8s.io.
-  image: {registry: "", repository: kube-state-metrics/kube-state-metrics, tag: v2.19.1, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: kube-state-metrics/kube-state-metrics, tag: v2.21.0, digest: "", pullPolicy: IfNotPresent}
   resources:
     requests: {cpu: 20m, memory: 64Mi}
 
 # Installed unless `enabled` is false. A sidecar loads the dashboards of all ConfigMaps with the label grafana_dashboard: "1".
 grafana:
-  image: {registry: "", repository: grafana/grafana, tag: 12.3.0, digest: "", pullPolicy: IfNotPresent}
+  image: {registry: "", repository: grafana/grafana, tag: 13.2.3, digest: "", pullPolicy: IfNotPresent}
   # Default: a generated one, in the Secret <release>-grafana-admin.
   adminPassword: ""
   admin: {existingSecret: "", userKey: admin-user, passwordKey: admin-password}

@@ -64,6 +64,15 @@ fn the_images_have_the_versions_that_the_tests_build() {
 }
 
 #[test]
+fn grafana_does_not_update_the_plugins_of_its_read_only_image() {
+    for (values, expected) in [("{}", false), ("{grafana.ini: {plugins: {preinstall_auto_update: true}}}", true)] {
+        let Some(release) = Release::new(&format!("grafana: {values}")) else { return };
+        let settings = release.secret_file("-grafana", "grafana.ini");
+        assert!(settings.contains(&format!("[plugins]\npreinstall_auto_update = {expected}\n")), "{settings}");
+    }
+}
+
+#[test]
 fn values_for_older_images_keep_their_effect() {
     let values = "alertmanager: {enableFeatures: [auto-gomaxprocs, classic-mode]}";
     let Some(release) = Release::new(values) else { return };

@@ -12,6 +12,10 @@ default:
   storage.k8s.io: [storageclasses, volumeattachments]
 further:
   "": [serviceaccounts]
+  admissionregistration.k8s.io: [mutatingadmissionpolicies, mutatingadmissionpolicybindings, validatingadmissionpolicies, validatingadmissionpolicybindings]
+  certificates.k8s.io: [clustertrustbundles]
   discovery.k8s.io: [endpointslices]
   networking.k8s.io: [ingressclasses]
   rbac.authorization.k8s.io: [clusterrolebindings, clusterroles, rolebindings, roles]
+  resource.k8s.io: [deviceclasses, devicetaintrules, resourceclaims, resourceclaimtemplates, resourceslices]
+  storage.k8s.io: [volumeattributesclasses]

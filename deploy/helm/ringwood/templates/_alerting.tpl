@@ -112,7 +112,7 @@ Alertmanager mixes the alerts of clusters, and the chart can't change a configur
 {{- define "ringwood.alertmanagerImage" -}}
 {{- $own := .Values.alertmanager.image -}}
 {{- $theirs := .Values.alertmanager.alertmanagerSpec.image -}}
-{{- $arguments := dict "root" . "image" $own "tag" "v0.34.1" -}}
+{{- $arguments := dict "root" . "image" $own "tag" "v0.35.1" -}}
 {{- if and $theirs (not (include "ringwood.alertmanagerIsTooOld" .)) -}}
 {{- $image := merge (omit $theirs "registry") (omit $own "digest") -}}
 {{- if or $theirs.registry $theirs.repository -}}

@@ -35,6 +35,8 @@
 {{- define "ringwood.grafanaIni" -}}
 {{- $own := .Values.grafana -}}
 {{- $defaults := dict "users" (dict "default_theme" "system") "date_formats" (dict "default_timezone" $own.defaultDashboardsTimezone) -}}
+{{- /* The data source Prometheus is a plugin in the read-only image. An attempt to update it fails, and leaves it unloaded. */ -}}
+{{- $_ := set $defaults "plugins" (dict "preinstall_auto_update" false) -}}
 {{- with and ($own.ingress).enabled $own.ingress.hosts | default (and (($own.route).main).enabled $own.route.main.hostnames) -}}
 {{- $_ := set $defaults "server" (dict "domain" (first .)) -}}
 {{- end -}}

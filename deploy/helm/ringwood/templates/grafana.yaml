@@ -104,7 +104,7 @@ spec:
       {{- end }}
       containers:
         - name: grafana
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "12.3.0") }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "13.2.3") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           {{- include "ringwood.grafanaEnvironment" . | nindent 10 }}
           ports:

@@ -22,8 +22,8 @@
   "namespaces" (compact $namespaces)
   "namespaces-denylist" $theirs.namespacesDenylist
   "custom-resource-state-config-file" (and $custom (printf "/etc/custom/%s" $customKey)) }}
-{{- /* Without the flag, it reads EndpointSlices. */}}
-{{- $readable := empty $flags.resources | ternary (append $collectors "endpointslices") $collectors }}
+{{- /* Without the flag, it reads EndpointSlices and admission policies. */}}
+{{- $readable := $flags.resources | default (concat $collectors (list "endpointslices") (get $groups.further "admissionregistration.k8s.io")) }}
 {{- $args := list }}
 {{- range $flag, $value := $flags }}{{ with $value }}{{ $args = append $args (printf "--%s=%s" $flag (join "," .)) }}{{ end }}{{ end }}
 {{- if and (kindIs "slice" $theirs.collectors) (not $collectors) $custom }}{{ $args = append $args "--custom-resource-state-only" }}{{ end }}
@@ -98,7 +98,7 @@ spec:
       {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: kube-state-metrics
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "registry" "registry.k8s.io" "tag" "v2.19.1") }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "registry" "registry.k8s.io" "tag" "v2.21.0") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           {{- with concat $args ($theirs.extraArgs | default list) }}
           args:

@@ -76,7 +76,7 @@ spec:
       {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: node-exporter
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.9.1") }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.13.1") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args:
             {{- concat $args $extra | toYaml | nindent 12 }}
@@ -111,7 +111,7 @@ spec:
         {{- with $proxy }}
         {{- $image := merge (deepCopy (.image | default dict)) (dict "repository" "brancz/kube-rbac-proxy" "pullPolicy" "IfNotPresent") }}
         - name: kube-rbac-proxy
-          image: {{ include "ringwood.image" (dict "root" $ "image" $image "tag" "v0.22.1" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
+          image: {{ include "ringwood.image" (dict "root" $ "image" $image "tag" "v0.23.1" "registry" (regexMatch "^[^/]*[.:]" $image.repository | ternary "" "quay.io")) }}
           imagePullPolicy: {{ $image.pullPolicy }}
           args:
             - --secure-listen-address={{ $host }}:{{ $port }}

@@ -32,7 +32,7 @@ spec:
       {{- include "ringwood.scheduling" $object | indent 6 }}
       containers:
         - name: store
-          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.8.0") }}
+          image: {{ include "ringwood.image" (dict "root" . "image" $own.image "tag" "v1.12.0") }}
           imagePullPolicy: {{ $own.image.pullPolicy }}
           args: ["--port", ":9000", "posix", "/store"]
           env:
