@@ -13,7 +13,7 @@ defaults:
     shell: bash
 
 env:
-  HELM_VERSION: v3.22.0
+  HELM_VERSION: v4.3.3
 
 jobs:
   advisories:

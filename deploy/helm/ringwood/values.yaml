@@ -3,7 +3,7 @@
 
 # Replaces the name of the chart in the names of objects.
 nameOverride: ""
-# The beginning of the names of objects, instead of the names of release and chart.
+# The beginning of the names of objects, instead of the names of release and chart. Above 40 characters, a hash replaces the end.
 fullnameOverride: ""
 # The namespace of the objects, instead of that of the release.
 namespaceOverride: ""
@@ -442,8 +442,8 @@ additionalPrometheusRulesMap: {}
 alertmanager:
   enabled: true
   image: {registry: "", repository: prom/alertmanager, tag: v0.35.1, digest: "", pullPolicy: IfNotPresent}
-  # Accepts a StatefulSet whose name has more than 52 characters, although Kubernetes may refuse its pods. It is for a release that
-  # already has such a name.
+  # If the names of objects begin with 40 characters, the StatefulSet ends with -alertmgr. This keeps -alertmanager and the claims of
+  # that name, although Kubernetes may refuse the pods.
   allowLongName: false
   # The configuration file. Without a receiver, no notification is sent. The alert Watchdog, which always fires, is
   # sent only if a route below the top one matches it.

@@ -10,14 +10,18 @@ use serde_json::{Value, json};
 
 use crate::release::Release;
 
-/// The kinds that the chart looks up, with their API versions.
-const KINDS: [(&str, &str); 5] = [
-    ("v1", "ConfigMap"),
-    ("v1", "Namespace"),
-    ("v1", "PersistentVolumeClaim"),
-    ("v1", "Secret"),
-    ("apps/v1", "StatefulSet"),
+/// The kinds of each API version. Helm 4 must find the kind of each object that it renders.
+const KINDS: [(&str, &[&str]); 8] = [
+    ("v1", &["ConfigMap", "Namespace", "PersistentVolumeClaim", "Secret", "Service", "ServiceAccount"]),
+    ("apps/v1", &["DaemonSet", "Deployment", "StatefulSet"]),
+    ("autoscaling/v2", &["HorizontalPodAutoscaler"]),
+    ("batch/v1", &["Job"]),
+    ("external-secrets.io/v1", &["ExternalSecret"]),
+    ("networking.k8s.io/v1", &["NetworkPolicy"]),
+    ("policy/v1", &["PodDisruptionBudget"]),
+    ("rbac.authorization.k8s.io/v1", &["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]),
 ];
+const KINDS_WITHOUT_NAMESPACE: [&str; 3] = ["ClusterRole", "ClusterRoleBinding", "Namespace"];
 
 /// Runs `render` with further arguments for Helm, with which it sees a cluster that has these objects in the namespace `default`.
 pub(crate) fn in_cluster<T>(objects: &[Value], render: impl FnOnce(&[&str]) -> T) -> T {
@@ -38,7 +42,8 @@ pub(crate) fn in_cluster<T>(objects: &[Value], render: impl FnOnce(&[&str]) -> T
             }
         });
         let _stop = Stop { address, is_done: &is_done };
-        render(&["--dry-run=server", "--namespace=default", "--kubeconfig", kubeconfig.path().to_str().unwrap()])
+        let kubeconfig = format!("--kubeconfig={}", kubeconfig.path().display());
+        render(&["--dry-run=server", "--disable-openapi-validation", "--namespace=default", &kubeconfig])
     })
 }
 
@@ -64,20 +69,40 @@ fn answer(mut stream: &TcpStream, objects: &[Value]) -> io::Result<()> {
     let head: Vec<_> = BufReader::new(stream).lines().map_while(Result::ok).take_while(|it| !it.is_empty()).collect();
     let Some(path) = head.first().and_then(|line| line.split([' ', '?']).nth(1)) else { return Ok(()) };
     let missing = json!({"apiVersion": "v1", "kind": "Status", "status": "Failure", "reason": "NotFound", "code": 404});
-    let (status, body) = find(path, objects).map_or(("404 Not Found", missing), |found| ("200 OK", found));
+    let found = discovery(path).or_else(|| find(path, objects));
+    let (status, body) = found.map_or(("404 Not Found", missing), |found| ("200 OK", found));
     write!(stream, "HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n{body}")
 }
 
-fn find(path: &str, objects: &[Value]) -> Option<Value> {
-    let plural = |kind: &str| format!("{}s", kind.to_lowercase());
-    if let Some(version) = path.strip_prefix("/api/").or(path.strip_prefix("/apis/"))
-        && KINDS.iter().any(|(known, _)| *known == version)
-    {
-        let kinds = KINDS.iter().filter(|(known, _)| *known == version);
-        let resource = |kind| json!({"name": plural(kind), "kind": kind, "namespaced": kind != "Namespace"});
-        let resources: Vec<_> = kinds.map(|&(_, kind)| resource(kind)).collect();
-        return Some(json!({"kind": "APIResourceList", "groupVersion": version, "resources": resources}));
+fn plural(kind: &str) -> String {
+    format!("{}s", kind.to_lowercase())
+}
+
+/// The pages from which a client learns the version of the server and its kinds.
+fn discovery(path: &str) -> Option<Value> {
+    match path {
+        "/version" => Some(json!({"major": "1", "minor": "34", "gitVersion": "v1.34.0"})),
+        "/api" => Some(json!({"kind": "APIVersions", "versions": ["v1"]})),
+        "/apis" => {
+            let groups = KINDS.iter().filter_map(|(full, _)| {
+                let (name, version) = full.split_once('/')?;
+                let version = json!({"groupVersion": full, "version": version});
+                Some(json!({"name": name, "versions": [version], "preferredVersion": version}))
+            });
+            Some(json!({"kind": "APIGroupList", "groups": groups.collect::<Value>()}))
+        }
+        _ => {
+            let version = path.strip_prefix("/api/").or(path.strip_prefix("/apis/"))?;
+            let (_, kinds) = KINDS.iter().find(|(known, _)| *known == version)?;
+            let resources = kinds.iter().map(|kind| {
+                json!({"name": plural(kind), "kind": kind, "namespaced": !KINDS_WITHOUT_NAMESPACE.contains(kind)})
+            });
+            Some(json!({"kind": "APIResourceList", "groupVersion": version, "resources": resources.collect::<Value>()}))
+        }
     }
+}
+
+fn find(path: &str, objects: &[Value]) -> Option<Value> {
     let system = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system", "uid": "1"}});
     let has_path = |object: &&Value| {
         let name = object["metadata"]["name"].as_str().unwrap();

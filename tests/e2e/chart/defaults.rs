@@ -59,16 +59,6 @@ fn edge_releases_enforce_their_labels() {
     }
 }
 
-#[test]
-fn an_allowed_name_that_is_too_long_for_alertmanager_gets_a_warning() {
-    for (length, is_too_long) in [(39, false), (40, true)] {
-        let name = "a".repeat(length);
-        let values = format!("{{fullnameOverride: {name}, alertmanager: {{allowLongName: {is_too_long}}}}}");
-        let Some(release) = Release::new(&values) else { return };
-        assert_eq!(release.notes.contains("more than 52 characters"), is_too_long, "{}", release.notes);
-    }
-}
-
 fn memory_limits(release: &Release) -> Value {
     let processes = ["-ingester", "-scraper", "", "-compactor", "-gateway"];
     processes.iter().map(|ending| release.container(ending)["resources"]["limits"]["memory"].clone()).collect()

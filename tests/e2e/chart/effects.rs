@@ -253,7 +253,6 @@ fn mistakes_in_values_are_named() {
         ("prometheus.prometheusSpec.thanos.objectStorageConfig.name=a", "Set objectStorage.url"),
         ("ingester.resources.limits.memory=4GB", "4GB is not a size"),
         ("scraper.buffer.size=1Mi", "needs at least 64Mi"),
-        ("fullnameOverride=platform-observability-prod-eu4-ringwood", "more than 52 characters"),
         ("prometheus.service.discoveryLabels=yes", "discoveryLabels"),
         ("prometheus.prometheusSpec.scrapeClasses=a", "scrapeClasses: must be a list"),
         (

@@ -10,8 +10,8 @@ use serde_json::Value;
 use testkit::skip;
 use yaml::{Content, Node};
 
-/// `helm template` does not print the notes, so a copy of the chart has them as an object.
-const NOTES: &str = r#"{kind: Notes, text: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}}"#;
+/// `helm template` does not print the notes, so a copy of the chart has them as an object. It is a hook, whose kind Helm does not look up.
+const NOTES: &str = r#"{kind: Notes, metadata: {annotations: {helm.sh/hook: test}}, text: {{ include (print .Template.BasePath "/NOTES.txt") . | quote }}}"#;
 /// The arguments with which Helm renders an upgrade.
 pub(crate) const UPGRADE: &[&str] = &["--is-upgrade"];
 
@@ -19,7 +19,7 @@ pub(crate) fn chart() -> PathBuf {
     testkit::workspace_root().join("deploy/helm/ringwood")
 }
 
-/// The release `r`.
+/// The release `r`, unless the argument `--name-template` gives it another name.
 pub(crate) struct Release {
     /// All objects as Helm prints them.
     pub(crate) manifest: String,
@@ -57,8 +57,9 @@ impl Release {
         fs::write(copy.join("templates/notes.yaml"), NOTES).unwrap();
         fs::write(&file, values).unwrap();
         let mut command = Command::new(helm);
-        let output =
-            command.args(["template", "r"]).arg(copy).arg("--values").arg(file).args(arguments).output().unwrap();
+        command.env("KUBECACHEDIR", folder.path().join("cache"));
+        command.args(["template", "--name-template=r"]).arg(copy).arg("--values").arg(file);
+        let output = command.args(arguments).output().unwrap();
         if !output.status.success() {
             return Some(Err(String::from_utf8(output.stderr).unwrap()));
         }

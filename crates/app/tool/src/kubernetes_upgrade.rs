@@ -4,6 +4,7 @@ mod left_behind;
 mod level;
 mod memory;
 mod release;
+mod replicas;
 mod stand_in;
 mod volumes;
 
@@ -66,6 +67,9 @@ pub(crate) struct Options {
     /// Can be specified multiple times.
     #[arg(long = "claim", value_name = "COMPONENT=SPEC", value_parser = claim)]
     claims: Vec<(String, Value)>,
+    /// Workload whose number of pods Helm sets, even after `kubectl scale`. Can be specified multiple times.
+    #[arg(long, value_name = "RESOURCE/NAME")]
+    replicas_of: Vec<String>,
     /// Accept smaller sizes, which apply only to new volumes. Do not check the feature level, accounts, memory limits and unused claims.
     #[arg(long)]
     rollback: bool,
@@ -145,6 +149,9 @@ pub(crate) async fn run(options: &Options) -> Result<ExitCode> {
                 stand_in::accept_generated_key(&store, &secrets).await?;
             }
         }
+    }
+    for workload in &options.replicas_of {
+        replicas::return_to_helm(&requests, &options.namespace, workload).await?;
     }
     // This is last, because pods have no controller until Helm goes on.
     for change in &changes {

@@ -130,11 +130,8 @@ imagePullPolicy: {{ $arguments.image.pullPolicy }}
 {{- $spec := .Values.prometheus.prometheusSpec -}}
 {{- $all := list -}}
 {{- if .Values.alertmanager.enabled -}}
-{{- $name := printf "%s-alertmanager" (include "ringwood.fullname" .) -}}
 {{- $targets := list -}}
-{{- range $ordinal := until (int .Values.alertmanager.alertmanagerSpec.replicas) -}}
-{{- $targets = append $targets (printf "%s-%d.%s.%s.svc:9093" $name $ordinal $name (include "ringwood.namespace" $)) -}}
-{{- end -}}
+{{- range include "ringwood.alertmanagerHosts" . | fromYamlArray }}{{ $targets = append $targets (printf "%s:9093" .) }}{{ end -}}
 {{- $all = append $all (dict "static_configs" (list (dict "targets" $targets)) "path_prefix" (.Values.alertmanager.alertmanagerSpec.routePrefix | default "/")) -}}
 {{- end -}}
 {{- range $index, $endpoint := $spec.alertingEndpoints -}}

@@ -49,11 +49,6 @@ values set a retention, even one of 0, or if the claim does not tell the real si
 {{- toYaml $buffer -}}
 {{- end -}}
 
-{{/* The end of the name of the scrapers' StatefulSet. A StatefulSet can't gain or lose claims, so that with claims is another one. */}}
-{{- define "ringwood.scraperSet" -}}
-{{- if and (eq .Values.mode "cluster") (.Values.scraper.buffer).persistentVolume }}pv-{{ end }}scraper
-{{- end -}}
-
 {{/* The specs of the claims that the values ask for, by the end of the name of their StatefulSet. */}}
 {{- define "ringwood.wantedClaims" -}}
 {{- $claims := dict -}}
@@ -91,7 +86,7 @@ values set a retention, even one of 0, or if the claim does not tell the real si
 {{- with and (include "ringwood.hasAlertmanager" .) ((.Values.alertmanager.alertmanagerSpec.storage).volumeClaimTemplate).spec -}}
 {{- $spec := merge (deepCopy .) (dict "accessModes" (list "ReadWriteOnce")) -}}
 {{- range list "volumeName" "selector" }}{{ if not (get $spec .) }}{{ $_ := unset $spec . }}{{ end }}{{ end -}}
-{{- $_ := set $specs "alertmanager" $spec -}}
+{{- $_ := set $specs (include "ringwood.alertmanagerSet" $) $spec -}}
 {{- end -}}
 {{- toYaml $specs -}}
 {{- end -}}

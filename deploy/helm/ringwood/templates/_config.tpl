@@ -77,7 +77,7 @@ Arguments: root, and sections, whose Secrets and ConfigMaps are mounted in addit
 {{- define "ringwood.files" -}}
 {{- $spec := .root.Values.prometheus.prometheusSpec -}}
 {{- $config := include "ringwood.configFolder" .root | fromJson | include "ringwood.folderVolume" | fromYaml -}}
-{{- $taken := list "bucket" "buffer" "config" "default-rules" "monitors" "secret-reader" "tls" "tmp" -}}
+{{- $taken := list "access" "bucket" "buffer" "config" "default-rules" "metrics-api-rules" "metrics-api-tls" "monitors" "revoked" "secret-reader" "tls" "tmp" -}}
 {{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" $taken) | fromYaml -}}
 {{- $volumes := prepend $theirs.volumes (set $config "name" "config") -}}
 {{- $mounts := prepend $theirs.mounts (dict "name" "config" "mountPath" "/etc/ringwood" "readOnly" true) -}}

@@ -11,6 +11,13 @@
 {{- toYaml $collectors -}}
 {{- end -}}
 
+{{/* The variables of a container in node-exporter's pod. The argument is the list of its object and a map of further variables. */}}
+{{- define "ringwood.exporterEnv" -}}
+{{- $env := list (dict "name" "POD_IP" "valueFrom" (dict "fieldRef" (dict "fieldPath" "status.podIP"))) -}}
+{{- range $name, $value := last . }}{{ $env = append $env (dict "name" $name "value" (kindIs "invalid" $value | ternary "" (toString $value))) }}{{ end -}}
+{{- include "ringwood.env" (list (first .) $env) -}}
+{{- end -}}
+
 {{/* The level of Pod Security that the namespace of node-exporter enforces, if that refuses its pods. */}}
 {{- define "ringwood.refusingLevel" -}}
 {{- $namespace := (get .Values "prometheus-node-exporter" | default dict).namespaceOverride | default (include "ringwood.namespace" .) -}}

@@ -1,17 +1,3 @@
-{{- define "ringwood.name" -}}
-{{- default .Chart.Name .Values.nameOverride | trunc 40 | trimSuffix "-" -}}
-{{- end -}}
-
-{{- define "ringwood.fullname" -}}
-{{- if .Values.fullnameOverride -}}
-{{- .Values.fullnameOverride | trunc 40 | trimSuffix "-" -}}
-{{- else if contains (include "ringwood.name" .) .Release.Name -}}
-{{- .Release.Name | trunc 40 | trimSuffix "-" -}}
-{{- else -}}
-{{- printf "%s-%s" .Release.Name (include "ringwood.name" .) | trunc 40 | trimSuffix "-" -}}
-{{- end -}}
-{{- end -}}
-
 {{- define "ringwood.namespace" -}}
 {{- default .Release.Namespace .Values.namespaceOverride -}}
 {{- end -}}
@@ -19,7 +5,7 @@
 {{/* Labels that never change: selectors and volume claims have only these. Arguments: root, component. */}}
 {{- define "ringwood.selector" -}}
 app.kubernetes.io/name: {{ include "ringwood.name" .root }}
-app.kubernetes.io/instance: {{ .root.Release.Name }}
+app.kubernetes.io/instance: {{ quote .root.Release.Name }}
 app.kubernetes.io/component: {{ .component }}
 {{- end -}}
 

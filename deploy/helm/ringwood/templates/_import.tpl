@@ -133,7 +133,7 @@ template:
         image: {{ include "ringwood.image" (dict "root" . "image" $values.image) }}
         imagePullPolicy: {{ $values.image.pullPolicy }}
         args: {{ concat $args ($own.extraArgs | default list | toStrings) | toJson }}
-        env: {{ $env | default list | toJson }}
+        env: {{ include "ringwood.env" (list (dict "root" .) $env) | fromYamlArray | toJson }}
         {{- with $values.objectStorage.existingSecret }}
         envFrom:
           - secretRef: {name: {{ quote . }}}

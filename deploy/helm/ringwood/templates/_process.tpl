@@ -37,45 +37,7 @@ spec:
         - {{ . | quote }}
         {{- end }}
       env:
-        - name: POD_NAME
-          valueFrom: {fieldRef: {fieldPath: metadata.name}}
-        - name: POD_IP
-          valueFrom: {fieldRef: {fieldPath: status.podIP}}
-        - name: NODE_NAME
-          valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-        {{- /* These are variables, so that extraArgs and extraEnv can override them. */}}
-        {{- $spec := $values.prometheus.prometheusSpec }}
-        {{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
-        {{- /* An address without a host stands for IPv4 and IPv6. */}}
-        {{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" ":9090" "GRPC_LISTEN_ADDRESS" ":9095") }}
-        {{- /* While certificates are being introduced, the values have --cluster.tls=optional. */}}
-        {{- $isOptional := regexMatch `--cluster\.tls[= ]optional` (join " " .own.extraArgs) }}
-        {{- if and (has .component (list "ingester" "gateway")) (or (eq $values.tls.provider "none") $isOptional) }}
-        {{- $_ := set $defaults "CLUSTER_INSECURE_FULL_ACCESS" "true" }}
-        {{- end }}
-        {{- if $hasAccess }}
-        {{- $defaults = merge $defaults (dict "ACCESS_FILE" (printf "/etc/access/%s" $accessFile) "HTTP_CONFIG_FILE" "/etc/access/client.yml") }}
-        {{- end }}
-        {{- $defaults = merge $defaults (.defaults | default dict) }}
-        {{- range .own.extraEnv }}{{ $_ := unset $defaults (trimPrefix "RINGWOOD_" .name) }}{{ end }}
-        {{- range $name, $value := $defaults }}
-        {{- with $value }}
-        - {name: RINGWOOD_{{ $name }}, value: {{ quote . }}}
-        {{- end }}
-        {{- end }}
-        {{- if and (ne $values.tls.provider "none") (not .isEdge) }}
-        {{- include "ringwood.tlsEnv" . | nindent 8 }}
-        - {name: RINGWOOD_CLUSTER_TLS_REVOKED, value: /etc/revoked/revoked}
-        {{- end }}
-        {{- with include "ringwood.zoneEnv" . }}
-        {{- . | nindent 8 }}
-        {{- end }}
-        {{- with .env }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-        {{- with .own.extraEnv }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "ringwood.env" (list . (include "ringwood.processEnv" . | fromYamlArray)) | nindent 8 }}
       {{- if and .usesBucket $values.objectStorage.existingSecret }}
       envFrom:
         - secretRef: {name: {{ $values.objectStorage.existingSecret }}}
@@ -151,6 +113,50 @@ spec:
     {{- end }}
 {{- end -}}
 
+{{/* The variables of a Ringwood process. The arguments are those of its pod template. */}}
+{{- define "ringwood.processEnv" -}}
+{{- $values := .root.Values -}}
+- name: POD_NAME
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+- name: POD_IP
+  valueFrom: {fieldRef: {fieldPath: status.podIP}}
+- name: NODE_NAME
+  valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+{{- /* These are variables, so that extraArgs and extraEnv can override them. */}}
+{{- $spec := $values.prometheus.prometheusSpec }}
+{{- $defaults := dict "LOG_LEVEL" $spec.logLevel "LOG_FORMAT" $spec.logFormat "ENABLE_FEATURE" (join "," ($spec.enableFeatures | default list)) }}
+{{- /* An address without a host stands for IPv4 and IPv6. */}}
+{{- $defaults = merge $defaults (dict "WEB_LISTEN_ADDRESS" ":9090" "GRPC_LISTEN_ADDRESS" ":9095") }}
+{{- /* While certificates are being introduced, the values have --cluster.tls=optional. */}}
+{{- $isOptional := regexMatch `--cluster\.tls[= ]optional` (join " " .own.extraArgs) }}
+{{- if and (has .component (list "ingester" "gateway")) (or (eq $values.tls.provider "none") $isOptional) }}
+{{- $_ := set $defaults "CLUSTER_INSECURE_FULL_ACCESS" "true" }}
+{{- end }}
+{{- if include "ringwood.hasAccess" .root }}
+{{- $defaults = merge $defaults (dict "ACCESS_FILE" (printf "/etc/access/%s" (include "ringwood.accessFileName" .component)) "HTTP_CONFIG_FILE" "/etc/access/client.yml") }}
+{{- end }}
+{{- $defaults = merge $defaults (.defaults | default dict) }}
+{{- range .own.extraEnv }}{{ $_ := unset $defaults (trimPrefix "RINGWOOD_" .name) }}{{ end }}
+{{- range $name, $value := $defaults }}
+{{- with $value }}
+- {name: RINGWOOD_{{ $name }}, value: {{ quote . }}}
+{{- end }}
+{{- end }}
+{{- if and (ne $values.tls.provider "none") (not .isEdge) }}
+{{- include "ringwood.tlsEnv" . | nindent 0 }}
+- {name: RINGWOOD_CLUSTER_TLS_REVOKED, value: /etc/revoked/revoked}
+{{- end }}
+{{- with include "ringwood.zoneEnv" . }}
+{{- . | nindent 0 }}
+{{- end }}
+{{- with .env }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- with .own.extraEnv }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
+
 {{/*
 The variable from which a process learns its zone, unless its values name one. Ingesters have flags for that, and the zones of an
 edge site mean nothing to its cluster. Arguments: root, component, own, isEdge.
@@ -215,12 +221,6 @@ spec:
 {{- end }}
 {{- end -}}
 
-{{/* The number of pods, unless an autoscaler sets it. The argument is the component's values. */}}
-{{- define "ringwood.replicas" -}}
-{{- $scaling := .autoscaling | default dict -}}
-{{- if or (not $scaling.enabled) $scaling.keepReplicas }}replicas: {{ .replicas }}{{ end -}}
-{{- end -}}
-
 {{/* A HorizontalPodAutoscaler. Arguments: root, component, name, own. */}}
 {{- define "ringwood.autoscaler" -}}
 {{- $scaling := .own.autoscaling | default dict -}}
@@ -231,7 +231,7 @@ kind: HorizontalPodAutoscaler
 metadata:
   {{- include "ringwood.metadata" . | nindent 2 }}
 spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: {{ eq .component "scraper" | ternary "StatefulSet" "Deployment" }}, name: {{ .name }}}
+  scaleTargetRef: {apiVersion: apps/v1, kind: {{ include "ringwood.scaledKind" .component }}, name: {{ .name }}}
   minReplicas: {{ $scaling.minReplicas }}
   maxReplicas: {{ $scaling.maxReplicas }}
   metrics:

@@ -36,6 +36,7 @@ annotations:
 {{- range list "priorityClassName" "schedulerName" "dnsPolicy" "dnsConfig" "hostAliases" "affinity" -}}
 {{- $_ := set $pod . (get $.own . | default (get $theirs .)) -}}
 {{- end -}}
+{{- $_ := set $pod "hostAliases" (include "ringwood.hostAliases" (list . $pod.hostAliases) | fromYamlArray) -}}
 {{- $secrets := list -}}
 {{- range concat ($global.imagePullSecrets | default list) ($theirs.imagePullSecrets | default list) ((.own.image).pullSecrets | default list) -}}
 {{- $secrets = append $secrets (kindIs "map" . | ternary . (dict "name" .)) -}}

@@ -26,7 +26,7 @@ containers:
     imagePullPolicy: {{ $values.image.pullPolicy }}
     args:
       {{- toYaml .args | nindent 6 }}
-    env: {{ $values.ingester.extraEnv | default list | toJson }}
+    env: {{ include "ringwood.env" (list . $values.ingester.extraEnv) | fromYamlArray | toJson }}
     {{- with include "ringwood.bucketKeys" .root }}
     envFrom:
       - secretRef: {name: {{ . }}}

@@ -2,10 +2,11 @@
 {{- $own := .Values.alertmanager }}
 {{- $spec := $own.alertmanagerSpec }}
 {{- $name := printf "%s-alertmanager" (include "ringwood.fullname" .) }}
-{{- $domain := printf "%s.%s.svc" $name (include "ringwood.namespace" .) }}
+{{- $set := include "ringwood.alertmanagerSet" . }}
 {{- $prefix := include "ringwood.alertmanagerPrefix" . }}
 {{- $object := dict "root" . "component" "alertmanager" "name" $name "own" $own "spread" true }}
-{{- $hasClaim := (include "ringwood.claims" . | fromYaml).alertmanager }}
+{{- $workload := merge (dict "name" (printf "%s-%s" (include "ringwood.fullname" .) $set)) $object }}
+{{- $hasClaim := get (include "ringwood.claims" . | fromYaml) $set }}
 {{- $config := dict }}
 {{- if not $spec.configSecret }}
 {{- $config = merge (dict "alertmanager.yaml" (include "ringwood.alertmanagerConfig" .)) ($own.templateFiles | default dict) }}
@@ -14,7 +15,7 @@
 {{- range $spec.secrets }}{{ $paths = append $paths (printf "/etc/alertmanager/secrets/%s" (tpl . $)) }}{{ end }}
 {{- range $spec.configMaps }}{{ $paths = append $paths (printf "/etc/alertmanager/configmaps/%s" (tpl . $)) }}{{ end }}
 {{- $configMount := dict "name" "config" "mountPath" "/etc/alertmanager/config" "readOnly" true }}
-{{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" (list "config" "data")) | fromYaml }}
+{{- $theirs := include "ringwood.renameVolumes" (dict "volumes" $spec.volumes "mounts" $spec.volumeMounts "taken" (list "config" "data" "kube-api-access")) | fromYaml }}
 {{- $volumes := prepend $theirs.volumes (dict "name" "config" "secret" (dict "secretName" (tpl ($spec.configSecret | default $name) .))) }}
 {{- $files := include "ringwood.mountFolders" (dict "paths" $paths "volumes" $volumes "mounts" (prepend $theirs.mounts $configMount)) | fromYaml }}
 {{- /* From v0.33 on, Alertmanager does not start with this former feature. */}}
@@ -86,7 +87,7 @@ spec:
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  {{- include "ringwood.metadata" $object | nindent 2 }}
+  {{- include "ringwood.metadata" $workload | nindent 2 }}
 spec:
   serviceName: {{ $name }}
   replicas: {{ $spec.replicas }}
@@ -104,7 +105,7 @@ spec:
       automountServiceAccountToken: false
       securityContext:
         {{- include "ringwood.podSecurity" (dict "root" . "user" 65534) | nindent 8 }}
-      {{- include "ringwood.scheduling" $object | indent 6 }}
+      {{- include "ringwood.scheduling" $workload | indent 6 }}
       {{- if $readsObjects }}
       enableServiceLinks: false
       initContainers:
@@ -123,8 +124,8 @@ spec:
             {{- end }}
             {{- if or (gt (int $spec.replicas) 1) $spec.additionalPeers $spec.forceEnableClusterMode }}
             - --cluster.listen-address={{ include "ringwood.podHost" . }}:9094
-            {{- range $ordinal := until (int $spec.replicas) }}
-            - --cluster.peer={{ $name }}-{{ $ordinal }}.{{ $domain }}:9094
+            {{- range include "ringwood.alertmanagerHosts" . | fromYamlArray }}
+            - --cluster.peer={{ . }}:9094
             {{- end }}
             {{- range $spec.additionalPeers }}
             - --cluster.peer={{ . }}
@@ -191,7 +192,7 @@ spec:
         - {name: data, emptyDir: {}}
         {{- end }}
   {{- if $hasClaim }}
-  {{- include "ringwood.claimTemplate" (merge (dict "volume" "data") $object) | nindent 2 }}
+  {{- include "ringwood.claimTemplate" (merge (dict "volume" "data" "set" $set) $object) | nindent 2 }}
   {{- end }}
 {{- include "ringwood.entrances" (merge (dict "values" $own "port" 9093 "prefix" $prefix) $object) }}
 {{- end }}

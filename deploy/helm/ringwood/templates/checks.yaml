@@ -7,11 +7,6 @@
 {{- if get .Values "kube-prometheus-stack" }}
 {{- fail "kube-prometheus-stack: these are the values of a subchart, which would all be lost. Move them to the top level" }}
 {{- end }}
-{{- if not .Values.alertmanager.allowLongName }}
-{{- with include "ringwood.longName" . }}
-{{- fail (printf "%s. Give a new release a shorter name or fullnameOverride. An existing release keeps its names and claims with alertmanager.allowLongName: true" .) }}
-{{- end }}
-{{- end }}
 {{- if and (eq .Values.mode "edge") (or (not .Values.edge.gateway) (not .Values.clusterName)) }}
 {{- fail "mode: edge needs edge.gateway, the address of the gateway, and clusterName, which tells the clusters apart" }}
 {{- end }}

@@ -30,7 +30,7 @@ kind: Deployment
 metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
-  {{- include "ringwood.replicas" $own | nindent 2 }}
+  {{- include "ringwood.replicas" $object | nindent 2 }}
   selector:
     matchLabels:
       {{- include "ringwood.selector" $object | nindent 6 }}

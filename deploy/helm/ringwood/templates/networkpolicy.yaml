@@ -9,7 +9,7 @@ spec:
       - {key: app.kubernetes.io/component, operator: In, values: [ingester, scraper, querier, compactor]}
     matchLabels:
       app.kubernetes.io/name: {{ include "ringwood.name" . }}
-      app.kubernetes.io/instance: {{ .Release.Name }}
+      app.kubernetes.io/instance: {{ quote .Release.Name }}
   ingress:
     - ports: [{port: http-web}]
     {{- if .Values.querier.enableOTLPOverGRPC }}
@@ -24,7 +24,7 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: {{ include "ringwood.name" . }}
-              app.kubernetes.io/instance: {{ .Release.Name }}
+              app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}
 {{- if and (.Values.networkPolicy.alertmanager).enabled (include "ringwood.hasAlertmanager" .) }}
 ---
@@ -36,12 +36,12 @@ spec:
   podSelector:
     matchLabels:
       app.kubernetes.io/component: alertmanager
-      app.kubernetes.io/instance: {{ .Release.Name }}
+      app.kubernetes.io/instance: {{ quote .Release.Name }}
   ingress:
     - from:
         - podSelector:
             matchLabels:
-              app.kubernetes.io/instance: {{ .Release.Name }}
+              app.kubernetes.io/instance: {{ quote .Release.Name }}
     {{- with .Values.networkPolicy.alertmanager.from }}
     - ports: [{port: http-web}]
       from: {{ toJson . }}

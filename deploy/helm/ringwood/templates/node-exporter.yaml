@@ -81,11 +81,7 @@ spec:
           args:
             {{- concat $args $extra | toYaml | nindent 12 }}
           env:
-            - name: POD_IP
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            {{- range $variable, $value := $theirs.env }}
-            - {name: {{ $variable }}, value: {{ quote $value }}}
-            {{- end }}
+            {{- include "ringwood.exporterEnv" (list $object $theirs.env) | nindent 12 }}
           {{- if not $proxy }}
           ports:
             - {name: http-metrics, containerPort: {{ $port }}}
@@ -120,11 +116,7 @@ spec:
             - {{ quote . }}
             {{- end }}
           env:
-            - name: POD_IP
-              valueFrom: {fieldRef: {fieldPath: status.podIP}}
-            {{- range $variable, $value := .env }}
-            - {name: {{ $variable }}, value: {{ quote $value }}}
-            {{- end }}
+            {{- include "ringwood.exporterEnv" (list $object .env) | nindent 12 }}
           ports:
             - {name: http-metrics, containerPort: {{ $port }}}
           readinessProbe:

@@ -79,7 +79,7 @@ metadata:
   {{- include "ringwood.metadata" $object | nindent 2 }}
 spec:
   serviceName: {{ $service }}
-  {{- include "ringwood.replicas" $own | nindent 2 }}
+  {{- include "ringwood.replicas" $object | nindent 2 }}
   podManagementPolicy: Parallel
   # A new scraper reads the monitors and finds its targets before the next one is replaced.
   minReadySeconds: 20

@@ -74,5 +74,5 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: {{ include "ringwood.name" . }}
-              app.kubernetes.io/instance: {{ .Release.Name }}
+              app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end }}

@@ -7,9 +7,13 @@
 {{- $args := list "tool" "kubernetes-upgrade" (printf "--namespace=%s" (include "ringwood.namespace" .)) (printf "--prefix=%s" $full) }}
 {{- $args = concat $args (include "ringwood.upgradeChecks" . | fromYamlArray) }}
 {{- $claims := include "ringwood.claims" . | fromYaml }}
-{{- if include "ringwood.hasAlertmanager" . }}{{ $claims = merge $claims (dict "alertmanager" dict) }}{{ end }}
+{{- if include "ringwood.hasAlertmanager" . }}{{ $claims = merge $claims (dict (include "ringwood.alertmanagerSet" .) dict) }}{{ end }}
 {{- range $set, $spec := $claims }}
 {{- $args = append $args (printf "--claim=%s=%s" $set (toJson $spec)) }}
+{{- end }}
+{{- $workloads := include "ringwood.workloadsWithReplicas" . | fromYaml }}
+{{- range $plural, $names := $workloads }}
+{{- range $names }}{{ $args = append $args (printf "--replicas-of=%s/%s" $plural .) }}{{ end }}
 {{- end }}
 {{- if eq .Values.mode "cluster" }}
 {{- $args = append $args (printf "--ingesters=%d" (int .Values.ingester.replicas)) }}
@@ -40,12 +44,15 @@ rules:
     verbs: [list]
   - apiGroups: [apps]
     resources: [statefulsets]
-    resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-pv-scraper, {{ $full }}-store, {{ $full }}-alertmanager]
+    resourceNames: [{{ $full }}-ingester, {{ $full }}-scraper, {{ $full }}-pv-scraper, {{ $full }}-store, {{ $full }}-{{ include "ringwood.alertmanagerSet" . }}]
     verbs: [get, delete]
+  # The Job returns the number of pods to Helm, and changes the variables of the stand-in.
+  {{- range $plural, $names := $workloads }}
   - apiGroups: [apps]
-    resources: [statefulsets]
-    resourceNames: [{{ $full }}-store]
-    verbs: [patch]
+    resources: [{{ $plural }}]
+    resourceNames: {{ toJson $names }}
+    verbs: [get, patch]
+  {{- end }}
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [list, patch, delete]
@@ -75,7 +82,7 @@ subjects:
 {{- with (.Values.access).secret }}
 {{- $container := first $pod.containers }}
 {{- $token := dict "name" "RINGWOOD_PROCESS_TOKEN" "valueFrom" (dict "secretKeyRef" (dict "name" . "key" "ringwood")) }}
-{{- $_ := set $container "env" (append $container.env $token) }}
+{{- $_ := set $container "env" (include "ringwood.env" (list (dict "root" $) (append $container.env $token)) | fromYamlArray) }}
 {{- end }}
 {{- include "ringwood.detachHook" (dict "root" . "name" $name "hook" $hook "pod" $pod) }}
 {{- range $event, $arguments := dict "upgrade" $args "rollback" (append $args "--rollback") }}

@@ -46,15 +46,20 @@ fn reasons(workloads: &[Workload], bound_claims: &[String], options: &Options) -
 /// The claims of a StatefulSet that would vanish, or lose its claim template.
 fn claims_of_pods(workload: &Workload, bound_claims: &[String], options: &Options) -> Option<Loss> {
     let volume = workload.object["spec"]["volumeClaimTemplates"][0]["metadata"]["name"].as_str()?;
-    let component = workload.component();
-    let set = if workload.name().ends_with("-pv-scraper") { "pv-scraper" } else { component };
+    let other_end = ["pv-scraper", "alertmgr"].into_iter().find(|end| workload.name().ends_with(&format!("-{end}")));
+    let set = other_end.unwrap_or(workload.component());
     let prefix = workload.name().strip_suffix(&format!("-{set}"))?;
-    let has_template = options.claims.iter().any(|(name, spec)| name == set && !spec["resources"].is_null());
+    let has_template =
+        |set: &str| options.claims.iter().any(|(name, spec)| name == set && !spec["resources"].is_null());
     let is_copied = set == "store" && options.bucket_url.is_some();
     let values = match set {
         _ if prefix != options.prefix => format!("fullnameOverride: {prefix}"),
-        _ if has_template || is_copied => return None,
-        "alertmanager" => "alertmanager.enabled: true and alertmanager.alertmanagerSpec.storage".to_owned(),
+        _ if has_template(set) || is_copied => return None,
+        "alertmanager" if has_template("alertmgr") => "alertmanager.allowLongName: true".to_owned(),
+        "alertmgr" if has_template("alertmanager") => "alertmanager.allowLongName: false".to_owned(),
+        "alertmanager" | "alertmgr" => {
+            "alertmanager.enabled: true and alertmanager.alertmanagerSpec.storage".to_owned()
+        }
         "pv-scraper" => "mode: cluster and scraper.buffer.persistentVolume: true".to_owned(),
         "scraper" => "mode: edge".to_owned(),
         _ => "mode: cluster".to_owned(),
@@ -122,8 +127,15 @@ mod tests {
     fn refusal(workloads: &[Workload], flags: &str) -> String {
         let arguments = ["upgrade", "--namespace=ops", "--label=a=b"].into_iter().chain(flags.split(' '));
         let matches = Options::augment_args(Command::new("upgrade")).try_get_matches_from(arguments).unwrap();
-        let claims =
-            ["data-r-store-0", "data-r-store-old", "buffer-r-pv-scraper-0", "buffer-r-pv-scraper-1", "r-grafana"];
+        let claims = [
+            "data-r-store-0",
+            "data-r-store-old",
+            "buffer-r-pv-scraper-0",
+            "buffer-r-pv-scraper-1",
+            "r-grafana",
+            "data-long-alertmanager-0",
+            "data-long-alertmgr-0",
+        ];
         reasons(workloads, &claims.map(str::to_owned), &Options::from_arg_matches(&matches).unwrap()).join("\n")
     }
 
@@ -140,6 +152,16 @@ mod tests {
         assert!(one_allowed.contains("[pvc/buffer-r-pv-scraper-1]") && one_allowed.contains("persistentVolume: true"));
         let pending = [workload("r-alertmanager", "alertmanager", &json!({}), Some("data"))];
         assert_eq!(refusal(&pending, "--prefix=r --claim=alertmanager={}"), "");
+    }
+
+    #[test]
+    fn alertmanager_needs_the_end_of_its_name() {
+        for (present, other, is_long) in [("alertmanager", "alertmgr", true), ("alertmgr", "alertmanager", false)] {
+            let set = [workload(&format!("long-{present}"), "alertmanager", &json!({}), Some("data"))];
+            let with_claims = |end| refusal(&set, &format!(r#"--prefix=long --claim={end}={{"resources":{{}}}}"#));
+            assert_eq!(with_claims(present), "");
+            assert!(with_claims(other).contains(&format!("alertmanager.allowLongName: {is_long}.")), "{present}");
+        }
     }
 
     #[test]

@@ -73,7 +73,7 @@ fn steps(levels: Levels, pod: &str, workloads: &[Workload], namespace: &str) -> 
          1. Correct the values for any other reason below. Under Argo CD or Flux, suspend the automatic sync.\n\
          2. Stop the processes, and wait until their pods are gone:\n  \
          {kubectl} scale --replicas=0 {}\n\
-         3. Repeat the upgrade, which starts them. Helm 4 needs --force-conflicts for that.\n\
+         3. Repeat the upgrade, which starts them.\n\
          4. Scale each workload that has an autoscaler to one pod, because an autoscaler does not start from zero.\n\
          See CHANGELOG.md#upgrade-the-chart.",
         names.join(" ")
