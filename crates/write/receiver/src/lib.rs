@@ -35,7 +35,8 @@ pub use influx::{Precision, read_influx};
 pub use memory::RequestMemory;
 pub use otlp::{Deltas, OtlpEncoding, OtlpSettings, Promoted, otlp_response, read_otlp};
 pub use pushgateway::{
-    GroupChange, GroupLabels, InvalidGroup, InvalidPush, PushedFamily, PushedGroup, read_group, read_pushed,
+    GroupChange, GroupLabels, InvalidGroup, InvalidPush, PushedFamily, PushedGroup, charge_pushed, read_group,
+    read_pushed,
 };
 pub use received::{Counts, Protocol, Received, Rejection, WriteError, Written};
 pub use refusal::{MAX_REQUEST_BYTES, Refusal};

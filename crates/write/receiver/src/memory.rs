@@ -208,6 +208,25 @@ mod tests {
         crate::read_influx(&body, "", Precision::Unknown, Timestamp(0), received, memory)
     }
 
+    fn group_label(count: usize, _: &mut Received, memory: &mut RequestMemory) -> Result<(), Refusal> {
+        // The labels are charged twice.
+        let group = crate::read_group(&format!("job/{}", "x".repeat(SERIES_BYTES / 2)))?;
+        let page = String::from_iter((0..count).map(|number| format!("m{{n=\"{number}\"}} 1\n")));
+        crate::charge_pushed(page.as_bytes(), "", &group, memory)
+    }
+
+    /// Each bucket is completed to four series.
+    fn incomplete_histograms(count: usize, _: &mut Received, memory: &mut RequestMemory) -> Result<(), Refusal> {
+        let group = crate::read_group(&format!("job/{}", "x".repeat(SERIES_BYTES / 8)))?;
+        let buckets = String::from_iter((0..count).map(|number| format!("h_bucket{{n=\"{number}\",le=\"1\"}} 1\n")));
+        crate::charge_pushed(format!("# TYPE h histogram\n{buckets}").as_bytes(), "", &group, memory)
+    }
+
+    fn short_families(count: usize, _: &mut Received, memory: &mut RequestMemory) -> Result<(), Refusal> {
+        let page = String::from_iter((0..count * 160).map(|number| format!("m{number} 1\n")));
+        crate::charge_pushed(page.as_bytes(), "", &crate::read_group("job/a")?, memory)
+    }
+
     fn gzip(count: usize, _: &mut Received, memory: &mut RequestMemory) -> Result<(), Refusal> {
         let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         encoder.write_all(long_text().as_bytes()).unwrap();
@@ -216,13 +235,16 @@ mod tests {
 
     #[test]
     fn only_a_request_that_an_idle_process_has_room_for_is_to_be_repeated() {
-        let requests: [(&str, Protocol, Read); 7] = [
+        let requests: [(&str, Protocol, Read); 10] = [
             ("plain labels", Protocol::RemoteWrite1, plain_labels),
             ("shared label", Protocol::RemoteWrite2, shared_label),
             ("shared help", Protocol::RemoteWrite2, shared_help),
             ("shared attribute", Protocol::Otlp, shared_attribute),
             ("long spans", Protocol::Otlp, long_spans),
             ("shared tag", Protocol::Influx, shared_tag),
+            ("group label", Protocol::Influx, group_label),
+            ("incomplete histograms", Protocol::Influx, incomplete_histograms),
+            ("short families", Protocol::Influx, short_families),
             ("gzip", Protocol::Influx, gzip),
         ];
         for (name, protocol, read) in requests {

@@ -11,13 +11,18 @@ use model::{
     BUCKET_LABEL, Labels, LabelsBuilder, METRIC_NAME, MetricType, QUANTILE_LABEL, Value, is_legacy_label_name,
 };
 
-use crate::Refusal;
+use crate::{Refusal, RequestMemory};
 
 /// Ends the name of a label whose value is in base64.
 const BASE64: &str = "@base64";
 /// The most that the labels of all series of a group may have together. Each series has those of its group, so a short push can have
 /// far more than its own size.
 const MAX_LABEL_BYTES: usize = 48 << 20;
+
+/// The approximate memory of a series apart from its labels and buckets, in the lists and sets that it passes until it is stored.
+const SERIES_BYTES: usize = 160;
+/// The same for a family, apart from its texts.
+const FAMILY_BYTES: usize = 400;
 
 /// The time of the last successful push to a group, which is stored with its metrics.
 const PUSH_TIME: &str = "push_time_seconds";
@@ -204,15 +209,78 @@ fn decode(name: &str, value: &str) -> Result<String, Refusal> {
     String::from_utf8(bytes).map_err(|error| invalid(error.to_string()))
 }
 
+/// Charges the memory that [`read_pushed`] and storing its result will take. Each series gets the labels of its group, so a short page
+/// can need a hundred megabytes.
+///
+/// # Errors
+/// If the request needs too much memory, always or at the moment.
+pub fn charge_pushed(
+    page: &[u8],
+    content_type: &str,
+    group: &GroupLabels,
+    memory: &mut RequestMemory,
+) -> Result<(), Refusal> {
+    // The parser reads a copy of a text page. Without room for that copy, the page is still measured, for the right refusal.
+    memory.try_grow(page.len() as u64);
+    let (format, page) = parsable(page, content_type);
+    let mut parser = parser_of(&page, format);
+    let group_bytes = with_group(&Labels::default(), group).size_bytes();
+    let (mut label_bytes, mut other_bytes) = (0, 0);
+    let mut declared_type = MetricType::Unknown;
+    // What the previous series has in common with the others of its family, or of its histogram or summary.
+    let mut previous = None;
+    // `read_pushed` stops at too many bytes of labels and at a syntax error too, and reports them.
+    while label_bytes <= MAX_LABEL_BYTES
+        && let Ok(Some(item)) = parser.next()
+    {
+        match item {
+            Item::Type { family, metric_type } => {
+                (declared_type, previous) = (metric_type, None);
+                other_bytes += FAMILY_BYTES + 2 * family.len();
+            }
+            Item::Help { family, help } => other_bytes += FAMILY_BYTES + 2 * (family.len() + help.len()),
+            Item::Sample(sample) => {
+                let labels = sample.series.labels();
+                let series_bytes = labels.size_bytes() + group_bytes;
+                label_bytes += series_bytes;
+                other_bytes += SERIES_BYTES;
+                if let Value::Histogram(histogram) = &sample.value {
+                    other_bytes += histogram.size_bytes();
+                }
+                let (common, bytes_if_new) = match bound_label(declared_type) {
+                    // Each histogram or summary may be completed by up to three series.
+                    Some(bound) => (labels.without(&[METRIC_NAME, bound]), 3 * (SERIES_BYTES + 2 * series_bytes)),
+                    None => (Labels::from_pairs([(METRIC_NAME, labels.metric())]), FAMILY_BYTES),
+                };
+                if previous.as_ref() != Some(&common) {
+                    other_bytes += bytes_if_new;
+                }
+                previous = Some(common);
+            }
+            Item::Unit { .. } | Item::Comment(_) => {}
+        }
+    }
+    // The labels are in memory once as series, and once encoded.
+    memory.grow((2 * label_bytes + other_bytes) as u64)
+}
+
+/// The format of a push, and its page as the parser for scrapes takes it.
+fn parsable<'a>(page: &'a [u8], content_type: &str) -> (Format, Cow<'a, [u8]>) {
+    let is_protobuf = content_type.trim_start().to_ascii_lowercase().starts_with("application/vnd.google.protobuf");
+    if is_protobuf { (Format::Protobuf, page.into()) } else { (Format::Text, strict(page).into()) }
+}
+
+fn parser_of(page: &[u8], format: Format) -> Parser<'_> {
+    Parser::new(page, format, Options { keep_classic_histograms: true, ..Options::default() })
+}
+
 /// Reads pushed metrics, and gives them the labels of their group.
 ///
 /// # Errors
 /// What is wrong: nothing of the push is valid then.
 pub fn read_pushed(page: &[u8], content_type: &str, group: &GroupLabels) -> Result<Vec<PushedFamily>, InvalidPush> {
-    let is_protobuf = content_type.trim_start().to_ascii_lowercase().starts_with("application/vnd.google.protobuf");
-    let (format, page) =
-        if is_protobuf { (Format::Protobuf, Cow::from(page)) } else { (Format::Text, strict(page).into()) };
-    let mut parser = Parser::new(&page, format, Options { keep_classic_histograms: true, ..Options::default() });
+    let (format, page) = parsable(page, content_type);
+    let mut parser = parser_of(&page, format);
     let mut families = Families::default();
     let mut seen = Seen::default();
     while let Some(item) = parser.next().map_err(|error| InvalidPush::Syntax(error.to_string()))? {

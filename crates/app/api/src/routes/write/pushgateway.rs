@@ -8,7 +8,9 @@ use axum::response::{IntoResponse, Response};
 use go_compat::format_float;
 use http::{HeaderMap, StatusCode, header};
 use model::{Labels, TenantId, Value};
-use receiver::{GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, Refusal, read_group, read_pushed};
+use receiver::{
+    GroupChange, GroupLabels, InvalidPush, PushedFamily, PushedGroup, Refusal, charge_pushed, read_group, read_pushed,
+};
 
 use super::receive::{compression_of, read_body, refuse, tenant_of};
 use crate::answer::success;
@@ -96,6 +98,7 @@ async fn push(
     let labels = group.clone();
     let reading = app.pool.run(move || {
         let body = compression.decompress(body, &mut memory)?;
+        charge_pushed(&body, &content_type, &labels, &mut memory)?;
         Ok::<_, Refusal>((read_pushed(&body, &content_type, &labels), memory))
     });
     let (read, memory) = reading.await?;
