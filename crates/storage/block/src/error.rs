@@ -62,6 +62,12 @@ pub enum WriteError {
         /// The limit.
         limit: usize,
     },
+    /// The block needs a later version of the format than the cluster's processes are known to read.
+    #[error(
+        "a series is too large for version 1 of the block format, and version 2 waits for the next feature level: upgrade all \
+         processes, then run `ringwood ctl finalize`"
+    )]
+    NeedsLargePages,
     /// The destination failed.
     #[error("write a block")]
     Write(#[from] io::Error),

@@ -50,20 +50,28 @@ use crate::times::MAX_COLUMNS;
 
 /// The magic at the start and the end of a block.
 pub(crate) const MAGIC: [u8; 8] = *b"RWBLOCK\n";
-/// The version that is written. Readers support it and all earlier ones.
-pub(crate) const VERSION: u32 = 1;
 /// The length of the trailer.
 pub(crate) const TRAILER_BYTES: usize = 28;
-/// The maximum number of stripes, pages of a kind and label names that a reader accepts: it bounds allocations for
-/// corrupt input.
+/// The maximum number of stripes and of times pages that a reader accepts: it bounds allocations for corrupt input. In
+/// [`Version::First`], it also limits the label names and their values pages.
 const MAX_LISTED: usize = 1 << 20;
+/// The maximum size of a decompressed page in [`Version::First`].
+const FIRST_MAX_PAGE: u64 = 64 << 20;
 /// The most bytes that the numbers of a label and its values page take in the footer. Those of a stripe take twice as many.
 const ENTRY_BYTES: usize = 32;
-/// The size of the decompressed footer at which a block is full. Such a footer lists at most half of [`MAX_LISTED`] label names and
-/// takes a quarter of [`MAX_PAGE`], so that the block's last series may have 500,000 labels, or a name of 20 MB.
+/// The size of the decompressed footer at which a block is full. Such a footer stays well within the limits of [`Version::First`].
 pub(crate) const FULL_FOOTER_BYTES: usize = MAX_LISTED / 2 * ENTRY_BYTES;
 
 const IN_LABEL_ORDER: u8 = 1;
+
+/// A version of the format. The versions differ only in their limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Version {
+    /// A page has at most 64 MiB, and a block at most 2^20 label names.
+    First = 1,
+    /// A page has at most 1 GiB. Only a block with a single series that exceeds the first version has this one.
+    LargePages = 2,
+}
 
 /// The contents of the footer.
 #[derive(Debug, Default)]
@@ -142,20 +150,28 @@ impl PageEntry {
 }
 
 impl Footer {
-    /// The footer page and the trailer.
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, WriteError> {
-        let values = self.labels.iter().map(|label| label.pages.len()).sum();
-        for (what, size) in [
-            ("number of stripes", self.stripes.len()),
-            ("number of times pages", self.times.len()),
-            ("number of label names", self.labels.len()),
-            ("number of values pages", values),
-        ] {
+    /// The footer page and the trailer, in the earliest version of the format that the block fits into.
+    pub(crate) fn encode(&self, latest: Version) -> Result<Vec<u8>, WriteError> {
+        for (what, size) in [("number of stripes", self.stripes.len()), ("number of times pages", self.times.len())] {
             if size > MAX_LISTED {
                 return Err(WriteError::TooLarge { what, size, limit: MAX_LISTED });
             }
         }
-        seal(&self.encode_raw(), &self.hints.encode())
+        let raw = self.encode_raw();
+        let version = if self.fits_first_version(raw.len()) { Version::First } else { Version::LargePages };
+        if version > latest {
+            return Err(WriteError::NeedsLargePages);
+        }
+        seal(&raw, &self.hints.encode(), version)
+    }
+
+    /// Whether the block is within the limits of [`Version::First`], if its decompressed footer has this size.
+    fn fits_first_version(&self, footer_bytes: usize) -> bool {
+        let values_pages = || self.labels.iter().flat_map(|label| &label.pages);
+        let pages = values_pages().chain(self.stripes.iter().map(|stripe| &stripe.index));
+        let largest_page = pages.map(|page| page.raw).fold(footer_bytes as u64, u64::max);
+        // Each label name has a values page.
+        largest_page <= FIRST_MAX_PAGE && values_pages().count() <= MAX_LISTED
     }
 
     pub(crate) fn encode_raw(&self) -> Vec<u8> {
@@ -188,11 +204,12 @@ impl Footer {
         let flags = reader.byte()?;
         let stripes = reader.count("a number of stripes", MAX_LISTED)?;
         let times = reader.count("a number of times pages", MAX_LISTED)?;
-        let names = reader.count("a number of label names", MAX_LISTED)?;
+        // Each label name and each page takes at least a byte.
+        let names = reader.count("a number of label names", raw.len())?;
         let mut values = Vec::new();
         let mut values_sum = 0;
         for _ in 0..names {
-            let pages = reader.count("a number of values pages", MAX_LISTED - values_sum)?;
+            let pages = reader.count("a number of values pages", raw.len() - values_sum)?;
             values_sum += pages;
             values.push(pages);
         }
@@ -295,10 +312,10 @@ impl Footer {
 }
 
 /// The footer page and the trailer for an uncompressed footer and the frame of its hints.
-pub(crate) fn seal(raw: &[u8], hints: &[u8]) -> Result<Vec<u8>, WriteError> {
+pub(crate) fn seal(raw: &[u8], hints: &[u8], version: Version) -> Result<Vec<u8>, WriteError> {
     let mut out = page::compress("footer", raw)?;
     out.extend_from_slice(hints);
-    for number in [out.len(), raw.len(), VERSION as usize] {
+    for number in [out.len(), raw.len(), version as usize] {
         out.extend_from_slice(&(number as u32).to_le_bytes());
     }
     out.extend_from_slice(&xxh3_64(&out).to_le_bytes());
@@ -372,7 +389,7 @@ impl Trailer {
             return Err(Damage::Structure("it does not end like a block"));
         }
         let number = |at: usize| numbers[4 * at..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
-        if number(2) != VERSION {
+        if ![Version::First as u32, Version::LargePages as u32].contains(&number(2)) {
             return Err(Damage::Version(number(2)));
         }
         let [bytes, raw_length] = [0, 1].map(|at| number(at) as usize);

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use series::{Budget, Hints, LabelQuery, QueryError, Samples, Select, Series};
 use simd::xxhash::xxh3_64;
 
-use crate::footer::{Footer, MAGIC, PageEntry, Trailer, seal};
+use crate::footer::{Footer, MAGIC, PageEntry, Trailer, Version, seal};
 use crate::page::compress;
 use crate::{BlockReader, BlockWriter, ChunkRef, verify};
 
@@ -89,7 +89,7 @@ fn rebuild(block: &Bytes, part: Part, change: impl Fn(&mut Vec<u8>)) -> Bytes {
     if matches!(part, Part::Footer) {
         change(&mut raw);
     }
-    out.extend_from_slice(&seal(&raw, &footer.hints.encode()).unwrap());
+    out.extend_from_slice(&seal(&raw, &footer.hints.encode(), Version::First).unwrap());
     out.into()
 }
 

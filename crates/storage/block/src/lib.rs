@@ -69,6 +69,7 @@ mod yield_now;
 
 pub use cursor::Cursor;
 pub use error::WriteError;
+pub use footer::Version;
 pub use keys::Survey;
 pub use meta::{BlockMeta, BlockOrigin, MetaError};
 pub use metric_range::{MetricRange, listed_values, metrics_may_match, values_may_match};

@@ -9,8 +9,9 @@ use simd::xxhash::xxh3_64;
 use crate::WriteError;
 use crate::error::Damage;
 
-/// The maximum size of a decompressed page, which bounds allocations for corrupt input.
-pub(crate) const MAX_PAGE: usize = 64 << 20;
+/// The maximum size of a decompressed page, which bounds allocations for corrupt input. The labels of any series that a log entry can
+/// carry fit into a page, even into the footer, which lists a metric name twice.
+pub(crate) const MAX_PAGE: usize = 1 << 30;
 
 /// Higher levels save a tenth of the compressed pages, which are about a fiftieth of a block, at several times the
 /// cost.

@@ -40,8 +40,7 @@ pub(crate) use divide::Divider;
 
 /// The maximum number of series in a stripe.
 pub(crate) const MAX_SERIES: usize = 4096;
-/// The maximum number of chunks, label names and label values of a stripe that a reader accepts: it bounds allocations
-/// for corrupt input.
+/// The maximum number of chunks and data pages of a stripe that a reader accepts: it bounds allocations for corrupt input.
 const MAX_LISTED: usize = 1 << 22;
 
 const WHAT: &str = "index page";
@@ -115,7 +114,8 @@ impl Stripe {
         let series = reader.count("a stripe's number of series", MAX_SERIES)?;
         let chunks = reader.count("a stripe's number of chunks", MAX_LISTED)?;
         let pages = reader.count("a stripe's number of data pages", MAX_LISTED)?;
-        let names = reader.count("a stripe's number of label names", MAX_LISTED)?;
+        // The length of each text takes at least a byte.
+        let names = reader.count("a stripe's number of label names", page.len())?;
         let mut labels = Vec::new();
         let mut text_count = names;
         for name in 0..names {
@@ -123,8 +123,8 @@ impl Stripe {
             labels.push((name, text_count, values));
             text_count += values;
         }
-        if text_count > MAX_LISTED {
-            return Err(Damage::Structure("it lists more texts than any stripe has"));
+        if text_count > page.len() {
+            return Err(Damage::Structure("it lists more texts than it has bytes"));
         }
         let texts = Texts::take(page, &mut reader, text_count)?;
         // The texts are copied, so the columns should not keep the whole page in memory.

@@ -9,7 +9,7 @@ use model::Labels;
 use simd::xxhash::{Xxh3_128, xxh3_64};
 
 use crate::error::WriteError;
-use crate::footer::{FULL_FOOTER_BYTES, Footer, LabelEntry, MAGIC, PageEntry, StripeEntry};
+use crate::footer::{FULL_FOOTER_BYTES, Footer, LabelEntry, MAGIC, PageEntry, StripeEntry, Version};
 use crate::label_hints::{HintsBuilder, LabelHints, Occurrences};
 use crate::page::compress;
 use crate::stripe::{Divider, NewChunk, StripeBuilder};
@@ -124,17 +124,28 @@ impl<W: Write> BlockWriter<W> {
         self.index_bytes + self.times.size_bytes()
     }
 
-    /// Whether the block is near a limit of the format, so that further series belong in another block. It takes about half a
-    /// million label names, 16 MiB of label and metric names, or two million columns of timestamps to fill a block.
-    pub fn is_full(&self) -> bool {
-        self.footer_bytes + self.stripe.footer_bytes() >= FULL_FOOTER_BYTES || self.times.len() >= MAX_COLUMNS / 2
+    /// Whether a series with these labels may be added, or belongs in another block. It takes about half a million label names,
+    /// 16 MiB of label and metric names, or two million columns of timestamps to fill a block. An empty block takes any series.
+    pub fn has_room_for(&self, labels: &Labels) -> bool {
+        let name_bytes: usize = labels.iter().map(|(name, _)| LabelEntry::encoded_bytes(name)).sum();
+        let series_bytes = name_bytes + StripeEntry::encoded_bytes(labels.metric(), labels.metric());
+        let footer_bytes = self.footer_bytes + self.stripe.footer_bytes() + series_bytes;
+        self.chunk_count == 0 || footer_bytes <= FULL_FOOTER_BYTES && self.times.len() < MAX_COLUMNS / 2
     }
 
     /// Finishes the block, and returns `W` with the summary.
     ///
     /// # Errors
-    /// If writing fails, or the block exceeds a limit of the format: see [`Self::is_full`].
-    pub fn finish(mut self) -> Result<(W, BlockSummary), WriteError> {
+    /// If writing fails, or the block exceeds a limit of the format: see [`Self::has_room_for`].
+    pub fn finish(self) -> Result<(W, BlockSummary), WriteError> {
+        self.finish_up_to(Version::LargePages)
+    }
+
+    /// Like [`Self::finish`], for readers that know no version after `latest`.
+    ///
+    /// # Errors
+    /// Also if the block needs a later version.
+    pub fn finish_up_to(mut self, latest: Version) -> Result<(W, BlockSummary), WriteError> {
         if !self.stripe.is_empty() {
             self.finish_stripe()?;
         }
@@ -154,7 +165,7 @@ impl<W: Write> BlockWriter<W> {
             labels,
             hints,
         };
-        self.out.write(&footer.encode()?)?;
+        self.out.write(&footer.encode(latest)?)?;
         let summary = BlockSummary {
             range: footer.range(),
             series_count: footer.series_count(),

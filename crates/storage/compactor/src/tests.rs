@@ -162,6 +162,24 @@ async fn a_large_job_is_shared_by_workers_and_divided_into_files() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn series_with_very_long_names_are_merged_into_files_with_short_entries() {
+    let mut cluster = Cluster::start(1, Settings::default());
+    let end_ms = cluster.days_ago(0);
+    for (shard, letter) in (0..SHARDS).zip('a'..) {
+        let metric = letter.to_string().repeat(if shard == 0 { 33 << 20 } else { 5 << 20 });
+        let series = [&metric, "ab", "z"].map(|metric| Labels::from_pairs([("__name__", metric)]));
+        let contents = series.map(|labels| (labels, [(end_ms - 1, (Value::Float(1.0), 0))].into()));
+        cluster.ship(ShardId(shard), end_ms, vec![("a", contents.into())]).await;
+    }
+    cluster.wait_until(|state| state.blocks.is_empty()).await;
+    let state = cluster.meta.state();
+    let runs = Manifests::new(cluster.bucket.clone()).runs(&state, &tenant(), TimeRange::ALL).await.unwrap();
+    let files: Vec<_> = runs.iter().flat_map(|run| &run.files).collect();
+    assert!(files.len() >= 3 && files.iter().all(|file| file.first_metric.len() + file.last_metric.len() < 3000));
+    cluster.assert_answers(&state).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn inputs_stay_until_the_delay_has_passed() {
     let mut cluster = Cluster::start(1, Settings::default());
     let end_ms = cluster.days_ago(0);

@@ -77,5 +77,5 @@ pub use meta::TenantSizing;
 pub use node::Ingester;
 pub use ownership::Directory;
 pub use replica::limits::limits_of;
-pub use ship::build::build_block;
+pub use ship::build::{BuiltBlock, build_blocks};
 pub use upkeep::scrub::scrub_interval;

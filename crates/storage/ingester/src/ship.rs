@@ -9,6 +9,8 @@ mod cuts;
 pub(crate) mod env;
 mod relief;
 mod rewind;
+#[cfg(test)]
+mod tests;
 mod uploads;
 
 use std::sync::Arc;
@@ -17,11 +19,12 @@ use std::time::Duration;
 use block::{BlockMeta, BlockOrigin};
 use bucket::{Scratch, Uploaded};
 use bytes::Bytes;
+use model::Timestamp;
 use proto::entry::entry::Entry as Command;
 use proto::{entry, meta as wire};
 use shard::ShardView;
 
-use self::build::build_in_scratch;
+use self::build::build_blocks_in;
 use self::cuts::CutSchedule;
 use self::env::{CATALOG_LIMIT, ShipEnv, ShipError, propose};
 use self::relief::Relief;
@@ -33,9 +36,6 @@ use crate::replica::Replica;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after failures.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// If a cut has several blocks of a tenant, the times in their ids are this far apart. The ids between them stay free for
-/// [`Uploads`], which takes the previous millisecond if a recovered shard repeats the number of a cut.
-const ID_SPACING_MS: i64 = 100;
 
 /// Cuts and ships blocks when they are due and this node leads. Never returns.
 pub(crate) async fn run(env: ShipEnv, replica: Arc<Replica>) {
@@ -122,14 +122,14 @@ async fn ship(env: &ShipEnv, replica: &Replica, view: &ShardView, cut: u64, end_
     for contents in view.cut_contents(cut)? {
         let origin =
             BlockOrigin { cluster_id: env.cluster_id, tenant: contents.tenant.clone(), shard: replica.shard, cut };
-        let mut id_ms = contents.end_ms;
+        let (cut_end, feature_level) = (Timestamp(contents.end_ms), state.feature_level);
         let disk = env.disk.clone();
         let path = env.folder.join(format!("block-{}.tmp", replica.shard));
-        let new_scratch = move || Scratch::new(disk.clone(), path.clone());
-        for (parts, summary) in env.building.run(move || build_in_scratch(&contents, new_scratch)).await? {
-            uploads.add(BlockMeta::new(origin.block_id(id_ms), origin.clone(), summary), parts).await?;
-            id_ms -= ID_SPACING_MS;
-        }
+        let build = move || {
+            let new_scratch = || Scratch::new(disk.clone(), path.clone());
+            Ok::<_, ShipError>(build_blocks_in(contents.series()?, feature_level, new_scratch, Scratch::finish)?)
+        };
+        uploads.add_all(&origin, cut_end, env.building.run(build).await?).await?;
     }
     let mut blocks = Vec::new();
     for uploaded in uploads.finish().await? {

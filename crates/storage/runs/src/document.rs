@@ -76,7 +76,7 @@ pub(crate) async fn read_any<T>(
 
 /// Writes both copies of a document, and reads them back.
 pub(crate) async fn write_both(bucket: &Bucket, key: &str, bytes: Bytes) -> Result<(), RunsError> {
-    // A manifest that is too large for readers must not replace a readable one. Metric names of many megabytes can cause that.
+    // A manifest that is too large for readers must not replace a readable one.
     compressed_message(&bytes).map_err(|what| RunsError::Damaged { key: key.to_owned(), what })?;
     let write = |key: String| {
         let bytes = bytes.clone();

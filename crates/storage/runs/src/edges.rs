@@ -12,6 +12,8 @@ use proto::runs as wire;
 const BOUNDED_LABELS: usize = 4;
 /// A label with a longer name or bound gets none, which keeps manifests small.
 const MAX_TEXT_BYTES: usize = 128;
+/// A longer metric name is shortened, because a manifest lists two for each file, and its size is limited.
+const MAX_METRIC_BYTES: usize = 1 << 10;
 
 /// The bounds of some labels among a file's series of its first and of its last metric. The default has none, and excludes nothing.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -85,7 +87,7 @@ impl EdgesBuilder {
         }
     }
 
-    /// The metric names of the first and the last series, and the edges; `None` if there is no series.
+    /// The bounds of the metric names, and the edges; `None` if there is no series.
     pub fn finish(self) -> Option<(RangeInclusive<String>, Edges)> {
         let last = self.current?;
         let first = self.first.unwrap_or_else(|| last.clone());
@@ -93,8 +95,22 @@ impl EdgesBuilder {
             labels.retain(|bounds| text_lengths(bounds).all(|length| length <= MAX_TEXT_BYTES));
             labels
         };
-        Some((first.metric..=last.metric, Edges { first: short(first.labels), last: short(last.labels) }))
+        Some((
+            metric_bounds(&first.metric, &last.metric),
+            Edges { first: short(first.labels), last: short(last.labels) },
+        ))
     }
+}
+
+/// A short range that includes the metric names of a file's first and last series. It has these names, unless they are very long.
+pub(crate) fn metric_bounds(first: &str, last: &str) -> RangeInclusive<String> {
+    let [least, prefix] = [first, last].map(|metric| &metric[..metric.floor_char_boundary(MAX_METRIC_BYTES)]);
+    // Raising a character of the prefix gives a text that is greater than all texts with that prefix.
+    let greatest = match prefix.rfind(|character| character != char::MAX) {
+        Some(raised_at) if prefix.len() < last.len() => format!("{}{}", &prefix[..raised_at], char::MAX),
+        _ => last.to_owned(),
+    };
+    least.to_owned()..=greatest
 }
 
 fn text_lengths(bounds: &wire::LabelBounds) -> impl Iterator<Item = usize> {
@@ -114,6 +130,21 @@ mod tests {
         let (metrics, edges) = builder.finish().unwrap();
         block::metrics_may_match(metrics.start(), metrics.end(), matchers)
             && edges.may_match(metrics.start(), metrics.end(), matchers)
+    }
+
+    #[test]
+    fn long_metric_names_are_shortened_and_still_found() {
+        let rng = Rng::from_seed(1);
+        let pick = || ["a", "z", "é", "\u{10ffff}"][rng.u64() as usize % 4];
+        for _ in 0..500 {
+            let name = |_| "m".repeat(MAX_METRIC_BYTES - 8) + &String::from_iter((0..rng.u64() % 20).map(|_| pick()));
+            let mut metrics = [0, 1, 2].map(name);
+            metrics.sort();
+            let bounds = metric_bounds(&metrics[0], &metrics[2]);
+            assert!(bounds.start().len().max(bounds.end().len()) < MAX_METRIC_BYTES + 4);
+            let series = metrics.each_ref().map(|metric| Labels::from_pairs([("__name__", &**metric), ("a", "1")]));
+            assert!(metrics.iter().all(|metric| may_match(&series, &[Matcher::equal("__name__", metric)])));
+        }
     }
 
     #[test]

@@ -30,9 +30,9 @@ pub struct RunFile {
     pub series_count: u64,
     /// The number of samples.
     pub sample_count: u64,
-    /// The metric name of its first series.
+    /// The metric name of its first series, or a prefix of a very long one.
     pub first_metric: String,
-    /// The metric name of its last series.
+    /// The metric name of its last series, or a short text that is greater than a very long one.
     pub last_metric: String,
     /// Hints about its series of these two metrics.
     pub edges: Edges,

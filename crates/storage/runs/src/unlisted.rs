@@ -9,6 +9,7 @@ use cluster_state::PERIOD_DAYS;
 use model::{BlockId, METRIC_NAME, TimeRange};
 use series::{LabelQuery, QueryError};
 
+use crate::edges::metric_bounds;
 use crate::{AggregatedDay, Aggregates, Edges, Run, RunFile};
 
 impl RunFile {
@@ -19,7 +20,7 @@ impl RunFile {
     pub async fn describe(bucket: &Bucket, key: &str, size_bytes: u64, hash: u128) -> Result<Self, QueryError> {
         let source = BlockRanges::new(bucket.clone(), PageCache::without_metrics(0), key, size_bytes);
         let reader = BlockReader::open(key, Arc::new(source)).await?;
-        let first_metric = reader.stripes().next().map(|(metric, _)| metric.to_owned());
+        let first_metric = reader.stripes().next().map(|(metric, _)| metric);
         let first_metric = first_metric.ok_or_else(|| QueryError::Corrupt(format!("{key} has no series")))?;
         let all = LabelQuery {
             matchers: Vec::new().into(),
@@ -28,6 +29,8 @@ impl RunFile {
             budget: series::Budget::unlimited(),
         };
         let metrics = reader.label_values(METRIC_NAME, all).await?;
+        let (first_metric, last_metric) =
+            metric_bounds(first_metric, metrics.iter().max().unwrap_or_default()).into_inner();
         Ok(Self {
             key: key.to_owned(),
             range: reader.range(),
@@ -36,7 +39,7 @@ impl RunFile {
             series_count: reader.series_count(),
             sample_count: reader.sample_count(),
             first_metric,
-            last_metric: metrics.iter().max().unwrap_or_default().to_owned(),
+            last_metric,
             edges: Edges::default(),
         })
     }

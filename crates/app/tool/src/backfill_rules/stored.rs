@@ -11,6 +11,7 @@ use compactor::Verdict;
 use ctl::{Cluster, entry_of, repair_catalog};
 use head::CutContents;
 use import::Target;
+use ingester::BuiltBlock;
 use model::TenantId;
 use read_back::{Comparison, Content, Expected};
 use runs::RunFile;
@@ -41,10 +42,22 @@ pub(super) struct Written {
 }
 
 impl Store {
-    /// Adds a block if a query lacks some of its samples. Returns whether it has added one, of which a query returns all.
+    /// Adds the results of a day, which usually fit into one block. Returns whether it has added all of their blocks, and a query
+    /// returns all of their samples.
     pub(super) async fn add(&self, contents: &CutContents, written: &mut Written) -> Result<bool> {
+        let feature_level = self.cluster.state().await?.feature_level;
+        let blocks = ingester::build_blocks(contents.series()?, feature_level).context("build the blocks")?;
+        let mut are_all_added = true;
+        for block in blocks {
+            are_all_added &= self.add_block(block, contents, written).await?;
+        }
+        Ok(are_all_added)
+    }
+
+    /// Adds a block if a query lacks some of its samples. Returns whether it has added it, and a query returns all of its samples.
+    async fn add_block(&self, block: BuiltBlock, contents: &CutContents, written: &mut Written) -> Result<bool> {
         let Target { destination, clock, .. } = &self.target;
-        let (parts, summary) = ingester::build_block(contents.series()?).context("build a block")?;
+        let BuiltBlock { parts, summary } = block;
         let memory =
             Bucket::open(BucketConfig::new("memory://"), clock.clone(), &Rng::from_entropy(), &Registry::new())?;
         memory.upload(KEY, &parts).await?;

@@ -1,6 +1,6 @@
 //! Series of extreme shapes are written and read back.
 
-use block::{BlockWriter, ChunkRef, verify};
+use block::{BlockWriter, ChunkRef, Version, WriteError, verify};
 use futures::executor::block_on;
 use model::{Labels, TimeRange};
 use series::Hints;
@@ -27,7 +27,7 @@ fn fill(series: &[Labels]) -> (BlockWriter<Vec<u8>>, usize) {
     let mut writer = BlockWriter::new(Vec::new()).unwrap();
     let times = writer.add_times(&times).unwrap();
     let mut count = 0;
-    while count < series.len() && !writer.is_full() {
+    while count < series.len() && writer.has_room_for(&series[count]) {
         writer.add_series(&series[count], &[ChunkRef { times, bytes: &bytes }]).unwrap();
         count += 1;
     }
@@ -82,5 +82,29 @@ fn names_of_20_mb_fill_a_block() {
 #[test]
 fn a_block_is_full_before_it_has_more_label_names_than_readers_accept() {
     let series: Vec<_> = (0..6).map(|series| with_own_names("event", series, 200_000)).collect();
-    assert_eq!(fill(&series).1, 2);
+    assert_eq!(fill(&series).1, 1);
+}
+
+#[test]
+fn only_the_block_of_a_series_that_exceeds_the_first_version_needs_the_second() {
+    // The footer lists a metric name twice.
+    for (name_mib, needs_large_pages) in [(31, false), (33, true)] {
+        let huge = Labels::from_pairs([("__name__", &*"c".repeat(name_mib << 20))]);
+        let before = Labels::from_pairs([("__name__", "b"), (&"b".repeat(4 << 20), "1")]);
+        let series: Vec<_> = ordinary("a").chain([before, huge]).chain(ordinary("d")).collect();
+        assert_eq!(round_trip(&series), 3);
+        assert!(fill(&series).0.finish_up_to(Version::First).is_ok());
+        let alone = fill(&series[4001..]).0.finish_up_to(Version::First);
+        assert_eq!(matches!(alone, Err(WriteError::NeedsLargePages)), needs_large_pages);
+    }
+}
+
+#[test]
+fn a_value_of_100_mb_fits_into_a_block() {
+    assert_eq!(round_trip(&[Labels::from_pairs([("__name__", "a"), ("v", &"v".repeat(100 << 20))])]), 1);
+}
+
+#[test]
+fn a_series_with_more_labels_than_the_first_version_lists_fits_into_a_block() {
+    assert_eq!(round_trip(&[with_own_names("event", 0, 1 << 20)]), 1);
 }

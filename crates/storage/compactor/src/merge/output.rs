@@ -72,8 +72,10 @@ impl Output {
         self.writer.add_series(labels, &chunks)
     }
 
-    pub(super) fn is_full(&self, file_bytes: u64) -> bool {
-        self.writer.is_full() || self.writer.written_bytes() >= file_bytes || self.writer.held_bytes() >= HELD_BYTES
+    /// Whether a series with these labels may be added to a file that is full at `file_bytes`.
+    pub(super) fn has_room_for(&self, labels: &Labels, file_bytes: u64) -> bool {
+        let writer = &self.writer;
+        writer.written_bytes() < file_bytes && writer.held_bytes() < HELD_BYTES && writer.has_room_for(labels)
     }
 
     /// The complete file; `None` if it has no series.

@@ -86,13 +86,15 @@ impl<C: Convert> Pass<C> {
         let mut samples = 0;
         while self.inputs.is_loaded() && samples < STEP_SAMPLES {
             let Some(series) = self.inputs.next_series() else { return self.finish() };
+            let is_full = self.output.as_ref().is_some_and(|it| !it.has_room_for(&series.labels, self.file_bytes));
+            let written = if is_full { self.finish()? } else { None };
             let output = match &mut self.output {
                 Some(output) => output,
                 None => self.output.insert(Output::new(Scratch::new(self.disk.clone(), self.scratch_file.clone()))?),
             };
             samples += self.convert.add(&series, output)?;
-            if output.is_full(self.file_bytes) {
-                return self.finish();
+            if written.is_some() {
+                return Ok(written);
             }
         }
         Ok(None)

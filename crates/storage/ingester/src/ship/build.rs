@@ -1,53 +1,62 @@
 //! Builds the blocks of one tenant from the series of a cut.
 
 use std::collections::HashMap;
-use std::io::Write;
+use std::io::{self, Write};
+use std::iter::Peekable;
 
-use block::{BlockSummary, BlockWriter, ChunkRef, Parts, TimesRef, WriteError};
-use bucket::{BucketConfig, Scratch};
+use block::{BlockSummary, BlockWriter, ChunkRef, Parts, TimesRef, Version, WriteError};
+use bucket::BucketConfig;
 use bytes::Bytes;
-use head::{CutContents, Selected};
+use head::Selected;
 
-use super::env::ShipError;
+/// From this feature level on, all processes read blocks of [`Version::LargePages`].
+const LARGE_PAGES: u32 = 10;
 
-/// Blocks are built in parts of the size in which they are uploaded.
-const PART_BYTES: usize = BucketConfig::PART_BYTES;
-
-/// Builds a block in memory from the [series](CutContents::series) of one tenant of a cut.
-///
-/// # Errors
-/// If they exceed a limit of the format.
-pub fn build_block(series: impl Iterator<Item = Selected>) -> Result<(Vec<Bytes>, BlockSummary), WriteError> {
-    write_block(series, Parts::new(PART_BYTES), |_| false).map(|(parts, summary)| (parts.finish(), summary))
+/// A block that is not in the bucket yet.
+pub struct BuiltBlock {
+    /// Its bytes, in the parts in which they are uploaded.
+    pub parts: Vec<Bytes>,
+    /// What it contains.
+    pub summary: BlockSummary,
 }
 
-/// Builds the blocks of one tenant of a cut: one, unless the series [fill](BlockWriter::is_full) it. A large block is kept in a
-/// scratch file.
-pub(super) fn build_in_scratch(
-    contents: &CutContents,
-    new_scratch: impl Fn() -> Scratch,
-) -> Result<Vec<(Vec<Bytes>, BlockSummary)>, ShipError> {
-    let mut series = contents.series()?.peekable();
+/// Builds blocks in memory from the [series](head::CutContents::series) of one tenant of a cut, for a cluster at a feature level.
+/// There is one block, unless it has no [room](BlockWriter::has_room_for) for all series.
+///
+/// # Errors
+/// If a series needs a version of the format that the feature level does not have.
+pub fn build_blocks(series: impl Iterator<Item = Selected>, feature_level: u32) -> Result<Vec<BuiltBlock>, WriteError> {
+    build_blocks_in(series, feature_level, || Parts::new(BucketConfig::PART_BYTES), |parts| Ok(parts.finish()))
+}
+
+/// Like [`build_blocks`], but writes each block to a `new_output`, such as a scratch file.
+pub(super) fn build_blocks_in<W: Write>(
+    series: impl Iterator<Item = Selected>,
+    feature_level: u32,
+    new_output: impl Fn() -> W,
+    into_parts: impl Fn(W) -> io::Result<Vec<Bytes>>,
+) -> Result<Vec<BuiltBlock>, WriteError> {
+    let latest = if feature_level >= LARGE_PAGES { Version::LargePages } else { Version::First };
+    let mut series = series.peekable();
     let mut blocks = Vec::new();
     while blocks.is_empty() || series.peek().is_some() {
-        let (scratch, summary) = write_block(&mut series, new_scratch(), BlockWriter::is_full)?;
+        let (output, summary) = fill_block(&mut series, new_output())?.finish_up_to(latest)?;
         // The series that remain after a full block may all lack samples.
         if blocks.is_empty() || summary.series_count > 0 {
-            blocks.push((scratch.finish().map_err(WriteError::from)?, summary));
+            blocks.push(BuiltBlock { parts: into_parts(output)?, summary });
         }
     }
     Ok(blocks)
 }
 
-/// Writes series until there are no more, or the block `is_complete`.
-fn write_block<W: Write>(
-    series: impl Iterator<Item = Selected>,
-    out: W,
-    is_complete: impl Fn(&BlockWriter<W>) -> bool,
-) -> Result<(W, BlockSummary), WriteError> {
-    let mut writer = BlockWriter::new(out)?;
+/// Writes series until there are no more, or the block is full.
+fn fill_block<W: Write>(
+    series: &mut Peekable<impl Iterator<Item = Selected>>,
+    output: W,
+) -> Result<BlockWriter<W>, WriteError> {
+    let mut writer = BlockWriter::new(output)?;
     let mut columns: HashMap<u64, TimesRef> = HashMap::new();
-    for series in series {
+    while let Some(series) = series.next_if(|series| writer.has_room_for(&series.labels)) {
         let mut chunks = Vec::with_capacity(series.chunks.len());
         for chunk in &series.chunks {
             let times = match columns.get(&chunk.times_id) {
@@ -57,37 +66,6 @@ fn write_block<W: Write>(
             chunks.push(ChunkRef { times, bytes: &chunk.chunk });
         }
         writer.add_series(&series.labels, &chunks)?;
-        if is_complete(&writer) {
-            break;
-        }
     }
-    writer.finish()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use head::{Head, HeadLimits};
-    use model::{Labels, TenantId, Value};
-    use record::{PushOptions, PushedSeries};
-
-    use super::*;
-
-    #[test]
-    fn a_cut_with_more_names_than_a_block_can_list_becomes_several_blocks() {
-        let mut head = Head::new(HeadLimits::default());
-        for letter in ["a", "b", "c", "d", "e"] {
-            let labels = Labels::from_pairs([("__name__", "event"), (&letter.repeat(14 << 20), "1")]);
-            let samples = vec![(1000, Value::Float(1.0))];
-            let series = PushedSeries { labels, samples, starts: Vec::new(), exemplars: Vec::new() };
-            assert_eq!(head.append_pushed(&TenantId::default(), &[series], &PushOptions::default()).stored, 1);
-        }
-        assert!(head.cut(1, HeadLimits::default().window_ms));
-        let contents = head.view().cut_contents(1).unwrap().into_iter().next().unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let new_scratch = || Scratch::new(Arc::new(stdx::RealDisk), folder.path().join("block.tmp"));
-        let blocks = build_in_scratch(&contents, new_scratch).unwrap();
-        assert_eq!(blocks.iter().map(|(_, summary)| summary.series_count).collect::<Vec<_>>(), [2, 2, 1]);
-    }
+    Ok(writer)
 }

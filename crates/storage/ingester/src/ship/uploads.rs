@@ -2,16 +2,21 @@
 
 use std::collections::BTreeMap;
 
-use block::{BlockMeta, BlockSummary};
+use block::{BlockMeta, BlockOrigin, BlockSummary};
 use bucket::{Bucket, BucketError, PACK_BLOCKS, Uploaded, upload_block, upload_pack};
 use bytes::Bytes;
 use cluster_state::Catalog;
-use model::{BlockId, TenantId};
+use model::{BlockId, TenantId, Timestamp};
+
+use super::build::BuiltBlock;
 
 /// Blocks up to this size are packed: about 20,000 series of two hours.
 const SMALL_BYTES: u64 = 8 << 20;
 /// A pack is uploaded when it has this size.
 const PACK_BYTES: u64 = 32 << 20;
+/// If a cut has several blocks of a tenant, the times in their ids are this far apart. The ids between them stay free for
+/// [`Uploads::upload_alone`], which takes the previous millisecond if a recovered shard repeats the number of a cut.
+const ID_SPACING_MS: i64 = 100;
 
 pub(super) struct Uploads<'a> {
     bucket: &'a Bucket,
@@ -26,7 +31,21 @@ impl<'a> Uploads<'a> {
         Self { bucket, catalog, small: Vec::new(), uploaded: BTreeMap::new() }
     }
 
-    pub(super) async fn add(&mut self, meta: BlockMeta, parts: Vec<Bytes>) -> Result<(), BucketError> {
+    /// Adds the blocks of one tenant.
+    pub(super) async fn add_all(
+        &mut self,
+        origin: &BlockOrigin,
+        cut_end: Timestamp,
+        blocks: Vec<BuiltBlock>,
+    ) -> Result<(), BucketError> {
+        for (number, BuiltBlock { parts, summary }) in (0..).zip(blocks) {
+            let id = origin.block_id(cut_end.as_ms() - number * ID_SPACING_MS);
+            self.add(BlockMeta::new(id, origin.clone(), summary), parts).await?;
+        }
+        Ok(())
+    }
+
+    async fn add(&mut self, meta: BlockMeta, parts: Vec<Bytes>) -> Result<(), BucketError> {
         let is_small = meta.summary.size_bytes <= SMALL_BYTES && meta.origin.tenant.as_str() != TenantId::DEFAULT;
         if !is_small || self.is_taken(&meta) {
             return self.upload_alone(&meta, &parts).await;
@@ -94,9 +113,8 @@ fn have_same_samples(a: &BlockSummary, b: &BlockSummary) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use block::BlockOrigin;
     use bucket::BucketConfig;
-    use model::{ShardId, TimeRange, Timestamp};
+    use model::{ShardId, TimeRange};
     use stdx::{Clock, Rng};
     use telemetry::Registry;
 
