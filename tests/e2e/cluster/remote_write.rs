@@ -302,7 +302,7 @@ fn late_and_repeated_samples_have_the_outcome_of_prometheus() {
     assert_eq!(query("count_over_time(a%5B10m%5D)"), 302.0);
     assert_eq!(query("sum_over_time(a%5B90s%5D)"), 3.0);
 
-    let long = "x".repeat(1 << 20);
+    let long = "x".repeat(256 << 10);
     assert_eq!(write(port, &[("__name__", "long"), ("l", &long)], &[(3.0, now)], &[]), stored);
     assert_eq!(query("count(long%7Bl%3D~%22x%2B%22%7D)"), 1.0);
 

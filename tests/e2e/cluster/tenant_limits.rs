@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use model::TenantId;
 use serde_json::Value;
 
 use crate::alerts::Monitor;
@@ -235,4 +236,54 @@ fn replaced_pods_make_room_and_the_limit_outlasts_an_invalid_file() {
     write("tenants.yml", "defaults: {max_series: 1}");
     let (_process, port) = start();
     assert!(get(port, "/metrics").unwrap().1.contains("ringwood_tenants_file_valid 0"));
+}
+
+#[test]
+fn the_labels_of_scrapes_pushes_and_rules_are_limited_by_default() {
+    let pages = Pages::start(1, 3);
+    let folder = tempfile::tempdir().unwrap();
+    let long = "x".repeat((256 << 10) + 1);
+    let config = format!(
+        "rule_files: [rules.yml]
+scrape_configs:
+- {{job_name: j, scrape_interval: 1s, static_configs: [{{targets: ['127.0.0.1:{}']}}],
+   metric_relabel_configs: [{{source_labels: [n], regex: '1', target_label: long, replacement: {long}}}]}}",
+        pages.port
+    );
+    let rules = format!(
+        "groups: [{{name: g, interval: 1s, rules: [{{record: r, expr: 'vector(1)', labels: {{long: {long}}}}},
+  {{alert: A, expr: 'vector(1)', labels: {{long: {long}}}}}]}}]"
+    );
+    fs::write(folder.path().join("prometheus.yml"), config).unwrap();
+    fs::write(folder.path().join("rules.yml"), rules).unwrap();
+    let flags = ["--config.file=prometheus.yml", "--web.enable-influx-receiver", "--web.enable-pushgateway"];
+    let (_process, port) = Running::single(folder.path(), &flags);
+    let send = |path: &str, body: &str| request(port, "POST", path, &[], body.as_bytes()).unwrap();
+    let push = |metric: &str, tags: &str| send("/api/v2/write", &format!("{metric},{tags} v=1\n{metric} v=1\n"));
+    let why = "max_label_value_length is 262144";
+    let (status, body) = push("pushed", &format!("long={long}"));
+    assert!(status == 400 && body.contains(why) && body.contains("for series pushed_v") && body.len() < 2000, "{body}");
+    let tags = Vec::from_iter((0..1000).map(|number| format!("l{number}=1"))).join(",");
+    assert_refused(push("wide", &tags), 400, "max_label_names_per_series is 1000");
+    assert_refused(push("named", &format!("{}=1", &long[..1025])), 400, "max_label_name_length is 1024");
+    assert_refused(send("/metrics/job/batch", &format!("m{{long=\"{long}\"}} 1\n")), 400, why);
+    assert_eq!(push("annotated", &format!("long={}", &long[1..])).0, 204);
+
+    let tenant = Tenant(port, TenantId::DEFAULT);
+    for (path, part) in [
+        ("/api/v1/targets", "in the series page_total{"),
+        ("/api/v1/rules?type=record", "in the series r{"),
+        ("/api/v1/rules?type=alert", "in the series ALERTS"),
+    ] {
+        wait_until(path, TIMEOUT, || get(port, path).filter(|(_, body)| body.contains(why) && body.contains(part)));
+    }
+    wait_until("the other series are stored", TIMEOUT, || {
+        tenant.number(r#"count({__name__=~"page_total|(pushed|wide|named)_v"})"#).filter(|count| *count == 5)
+    });
+
+    let mut lift = Command::new(binary());
+    lift.args(["ctl", "tenant", "set", &format!("--url=http://127.0.0.1:{port}"), "max_label_value_length: 0"]);
+    assert!(lift.output().unwrap().status.success());
+    wait_until("the limit is lifted", TIMEOUT, || (push("pushed", &format!("long={long}")).0 == 204).then_some(()));
+    assert_refused(push("huge", &format!("long={}", "x".repeat(20 << 20))), 400, "the fixed limit for all labels");
 }

@@ -25,12 +25,12 @@ yaml::record! {
         pub max_global_series_per_selector: BTreeMap<SelectorKey, u64>,
         /// How long a series stays active after its last sample.
         pub active_series_idle_timeout: Duration = Duration::from_secs(20 * 60),
-        /// The most labels of a new series, its name included.
-        pub max_label_names_per_series: u64,
-        /// The most bytes of a label name of a new series.
-        pub max_label_name_length: u64,
-        /// The most bytes of a label value of a new series.
-        pub max_label_value_length: u64,
+        /// The most labels of a new series, its name included. A series with all labels of a Kubernetes node has a few hundred.
+        pub max_label_names_per_series: u64 = 1000,
+        /// The most bytes of a label name of a new series. The longest key of a Kubernetes label has 317.
+        pub max_label_name_length: u64 = 1 << 10,
+        /// The most bytes of a label value of a new series. Kubernetes allows as many for all annotations of an object.
+        pub max_label_value_length: u64 = 256 << 10,
         /// The most pushed and scraped samples per second.
         pub ingestion_rate: f64,
         /// How many samples may come at once above that rate; 0: those of ten seconds.

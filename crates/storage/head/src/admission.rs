@@ -4,14 +4,14 @@
 //!
 //! 1. *Memory.* The leader of the shard judges the memory of the heads before it proposes a record, and writes the refused series
 //!    into the record. So all replicas refuse the same ones.
-//! 2. *Labels.* The tenant may limit the number and the length of labels: [`label_limits`].
+//! 2. *Labels.* The tenant limits the number and the length of labels, and their total size has a fixed limit: [`label_limits`].
 //! 3. *The number of series.* The series takes room from the tenant's [`quota`] in this shard.
 //!
 //! A series that is in the head and counts for the limits is not checked again. An idle series is *released*: it stays in the head
 //! for its samples, but does not count, and has to be admitted again when it returns.
 
 pub(crate) mod candidate;
-mod label_limits;
+pub(crate) mod label_limits;
 mod late;
 pub(crate) mod matchers;
 pub(crate) mod new_series;

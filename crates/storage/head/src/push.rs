@@ -16,7 +16,7 @@ mod rejections;
 
 use index::Additions;
 use model::{LabelsRef, Value};
-use record::{Outcome, PushOptions, PushedRef, RecordResult};
+use record::{Outcome, PushOptions, PushedRef, RecordResult, SeriesLimits};
 
 use self::legacy::Legacy;
 use self::lookup::Found;
@@ -103,7 +103,8 @@ impl<'r> Push<'_, 'r, '_> {
     /// Returns the place of a series, which is added if it is new, or why the series is refused.
     fn admit_series(&mut self, position: u32, series: &PushedRef<'r>, found: Found) -> Result<u32, Refusal> {
         let limits = &self.options.limits;
-        let has_limits = limits.are_set();
+        // Only a tenant with series limits has released series.
+        let has_limits = limits.series != SeriesLimits::None;
         let at = match found.place {
             None => {
                 self.ask_for_admission(series.labels, Some(position))?;

@@ -71,18 +71,19 @@ impl Quotas {
         &self.0.tenants
     }
 
-    /// The limits for the verdicts of a tenant's records; `None` if it has none.
+    /// The limits for the verdicts of a tenant's records; `None` if it has none. Until the settings of tenants are loaded, labels have
+    /// their default limits.
     pub(crate) fn limits_of(&self, tenant: &str) -> Option<quota::Limits> {
-        let limits = match self.0.tenants.if_loaded(tenant) {
-            None => quota::Limits { series: SeriesLimits::Unknown.to_proto(), ..quota::Limits::default() },
-            Some(settings) => quota::Limits {
-                series: series_limits(&settings).to_proto(),
-                max_labels: settings.max_label_names_per_series,
-                max_name_bytes: settings.max_label_name_length,
-                max_value_bytes: settings.max_label_value_length,
-                continued: Vec::new(),
-                idle_ms: if settings.limits_series() { idle_ms(&settings) } else { 0 },
-            },
+        let loaded = self.0.tenants.if_loaded(tenant);
+        let series = loaded.as_deref().map_or(SeriesLimits::Unknown, series_limits);
+        let settings = loaded.unwrap_or_default();
+        let limits = quota::Limits {
+            series: series.to_proto(),
+            max_labels: settings.max_label_names_per_series,
+            max_name_bytes: settings.max_label_name_length,
+            max_value_bytes: settings.max_label_value_length,
+            continued: Vec::new(),
+            idle_ms: if settings.limits_series() { idle_ms(&settings) } else { 0 },
         };
         (limits != quota::Limits::default()).then_some(limits)
     }

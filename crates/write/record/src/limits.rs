@@ -11,6 +11,12 @@ use crate::row::SINGLE_REFUSALS;
 /// For how long a late push keeps its series active in a tenant without series limits, in ms: the default idle timeout.
 const DEFAULT_IDLE_MS: i64 = 20 * 60_000;
 
+/// From this feature level on, shards refuse a new series whose labels exceed [`MAX_SERIES_BYTES`].
+const BOUNDED_SERIES: u32 = 10;
+/// The most bytes of all labels of a series, whatever the limits of its tenant are. A series can't be divided, so this bounds the
+/// memory for shipping and compacting it. All replicas must apply the same value.
+const MAX_SERIES_BYTES: u64 = 2 << 20;
+
 /// The reason for refusing a series that may fit into its tenant's limits once these are divided among the shards again.
 pub const WAITS_FOR_ROOM: &str = "new series wait until the shard has its part of the tenant's series limits";
 
@@ -60,6 +66,8 @@ pub struct RecordLimits {
     pub max_name_bytes: u64,
     /// The most bytes of a label value; 0: no limit.
     pub max_value_bytes: u64,
+    /// The most bytes of all labels together; 0: no limit.
+    pub max_series_bytes: u64,
     /// Series that are active in another part of the record's target, and need no room.
     pub continued: BTreeSet<SeriesHash>,
     /// How long a series stays active after a sample has arrived, in ms; 0: unknown.
@@ -94,14 +102,15 @@ impl RecordLimits {
     /// The limits in the verdict of a record of a batch.
     pub fn of(record: &entry::Record, batch: &entry::Batch) -> Self {
         let verdict = record.verdict.as_ref();
-        let of_memory = Self {
+        let of_shard = Self {
+            max_series_bytes: if batch.feature_level >= BOUNDED_SERIES { MAX_SERIES_BYTES } else { 0 },
             wall_ms: batch.wall_ms,
             refusals: verdict.iter().flat_map(|verdict| &verdict.refusals).map(decode_refusal).collect(),
             room_since_ms: batch.room_since_ms,
             has_single_refusals: batch.feature_level >= SINGLE_REFUSALS,
             ..Self::default()
         };
-        let Some(limits) = verdict.and_then(|verdict| verdict.limits.as_ref()) else { return of_memory };
+        let Some(limits) = verdict.and_then(|verdict| verdict.limits.as_ref()) else { return of_shard };
         let quota::Limits { series, max_labels, max_name_bytes, max_value_bytes, ref continued, idle_ms } = *limits;
         let series = match series {
             0 => SeriesLimits::None,
@@ -109,7 +118,7 @@ impl RecordLimits {
             hash => SeriesLimits::Hashed(hash),
         };
         let continued = continued.iter().copied().map(SeriesHash).collect();
-        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, idle_ms, ..of_memory }
+        Self { series, max_labels, max_name_bytes, max_value_bytes, continued, idle_ms, ..of_shard }
     }
 
     /// Why the heads have no memory for the new series at a position of the record; `None` if they have some.
@@ -128,8 +137,9 @@ impl RecordLimits {
         idle_ms > 0 && time_ms < self.wall_ms.saturating_sub(idle_ms / 10)
     }
 
-    /// Whether any limit of the tenant may apply.
+    /// Whether any limit for the number of series or for their labels may apply.
     pub fn are_set(&self) -> bool {
-        self.series != SeriesLimits::None || self.max_labels | self.max_name_bytes | self.max_value_bytes != 0
+        let label_limits = [self.max_labels, self.max_name_bytes, self.max_value_bytes, self.max_series_bytes];
+        self.series != SeriesLimits::None || label_limits != [0; 4]
     }
 }

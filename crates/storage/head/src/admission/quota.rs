@@ -14,7 +14,7 @@ use model::LabelsRef;
 use proto::quota;
 use record::{RecordLimits, RecordResult, SeriesLimits, WAITS_FOR_ROOM};
 
-use super::label_limits::label_fault;
+use super::label_limits::LabelFault;
 use super::late::LateSeries;
 use super::refusal::Refusal;
 use super::rooms::{Rooms, Taken};
@@ -155,8 +155,10 @@ impl Quota {
         limits: &RecordLimits,
         answer: &mut RecordResult,
     ) -> Result<(), Refusal> {
-        if let Some((limit, why)) = label_fault(labels, limits) {
-            answer.limit = Some(limit);
+        if let Some(fault) = LabelFault::find(labels, limits) {
+            answer.limit = Some(fault.limit);
+            // The answer to a push has a reason for each refused series, and its receiver names the series.
+            let why = if is_scraped { fault.in_series(labels) } else { fault.in_metric(labels) };
             return Err(Refusal { reason: why.into() });
         }
         if !self.is_enforced(limits) {

@@ -7,6 +7,7 @@ use record::{LayoutDefinition, REPORT_SERIES, RecordResult, ScrapeKind, WAITS_FO
 
 use super::context::Scrape;
 use crate::admission::candidate::{Candidate, Origin, admit, candidates, slots_with_values};
+use crate::admission::label_limits::is_too_large;
 use crate::admission::refusal::Refusal;
 use crate::encoding::bits::Bits;
 use crate::store::layout::Layout;
@@ -41,6 +42,10 @@ impl Scrape<'_, '_, '_> {
                 slots.push(found[at].unwrap_or(NONE));
                 continue;
             }
+            // A page or a rule can give any series the name of a report series, which no limit refuses.
+            let is_oversized =
+                is_too_large(definition.common.size_bytes() + definition.series[at].size_bytes(), &row.limits);
+            let series = if is_oversized { Candidate { origin: self.origin(), ..series } } else { series };
             slots.push(match self.admit(series, answer) {
                 Ok(()) => self.add_member(&definition.common, &definition.series[at], series.origin, answer),
                 Err(Refusal { reason: why }) => {

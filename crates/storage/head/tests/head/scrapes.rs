@@ -5,6 +5,7 @@
 mod charges;
 mod early_drops;
 mod increases;
+mod label_limits;
 mod refusals;
 mod rewind;
 mod rows;

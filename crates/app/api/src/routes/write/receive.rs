@@ -141,11 +141,13 @@ pub(crate) async fn store(
         if !protocol.reports(&rejection) {
             continue;
         }
-        let fault = match &rejection.series {
-            Some(series) => format!("{} for series {series}", rejection.reason),
-            None => rejection.reason,
-        };
-        faults.add(if fault.starts_with(LIMIT_REASON) { ErrorId::PushLimit.after(&fault) } else { fault });
+        // The series comes last, because a long fault is cut.
+        let reason = rejection.reason;
+        let reason = if reason.starts_with(LIMIT_REASON) { ErrorId::PushLimit.after(&reason) } else { reason };
+        faults.add(match &rejection.series {
+            Some(series) => format!("{reason} for series {series}"),
+            None => reason,
+        });
     }
     let stored = counts.samples + counts.histograms;
     let rejected = rejected + before - stored;
