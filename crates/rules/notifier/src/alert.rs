@@ -1,8 +1,9 @@
 //! Alerts and their labels.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use model::{Labels, LabelsBuilder};
+use model::{Labels, LabelsBuilder, Timestamp};
 use relabel::{Keep, Rule};
 
 /// An alert, as a rule reports it.
@@ -18,10 +19,23 @@ pub struct Alert {
     pub ends_at_ms: i64,
     /// Whether it still fires. Such an alert is not sent after `ends_at_ms`, when it would count as resolved.
     pub is_firing: bool,
-    /// Whether it fires only because its rule lacks present samples. It is not sent to an Alertmanager that has resolved it since.
-    pub is_kept: bool,
+    /// Whether it is sent although another sender has told an Alertmanager the opposite.
+    pub precedence: Precedence,
     /// The page that shows the alert's expression.
     pub generator_url: String,
+}
+
+/// What happens to an alert that contradicts another sender, such as a second centre with the same rules.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Precedence {
+    /// The alert is sent in any case.
+    Overrides,
+    /// The other sender may know better. A firing alert is not sent to an Alertmanager that has resolved it since it was delivered.
+    Yields {
+        /// If the alert was taken over from another process: from a time at or after which that process has sent the alert as firing,
+        /// to a time before which the alert does not expire.
+        delivered_by_predecessor: Option<Range<Timestamp>>,
+    },
 }
 
 /// Adds external labels where they are missing, and applies rules. Returns the alerts that still have labels: Alertmanager refuses
@@ -63,7 +77,7 @@ mod tests {
             starts_at_ms: 0,
             ends_at_ms: 0,
             is_firing: false,
-            is_kept: false,
+            precedence: Precedence::Overrides,
             generator_url: String::new(),
         })
     }

@@ -2,18 +2,19 @@
 //!
 //! Two centres can share Alertmanagers. One that has lost its samples repeats the alerts that fired before, while the other one
 //! sees them end. Alertmanager does not list resolved alerts. So an alert counts as resolved if it is missing although the same
-//! Alertmanager process has accepted it, and it has not expired. In any doubt the alert is sent.
+//! Alertmanager process has accepted it, and it has not expired. In any doubt the alert is sent. A ruler that has taken the alert over
+//! counts the last delivery of the former ruler as its own.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Labels;
+use model::{Labels, Timestamp};
 use serde::Deserialize;
 use serde_json::Value;
 use stdx::{Clock, Instant};
 
-use crate::alert::Alert;
+use crate::alert::{Alert, Precedence};
 use crate::request::{Endpoint, RequestError};
 
 /// How long the alerts in the queue wait for a listing.
@@ -43,7 +44,10 @@ struct Delivery {
     starts_at_ms: i64,
     /// Until when the alert is valid. That goes on while its rule keeps a resolved alert.
     ends_at_ms: i64,
-    accepted: Instant,
+    /// `None` if another process has delivered the alert.
+    accepted: Option<Instant>,
+    /// The alert was accepted at this time by the wall clock, or later.
+    accepted_at: Timestamp,
     /// The process that is known to have had the alert.
     holder: Option<Process>,
     is_resolved: bool,
@@ -89,21 +93,23 @@ impl Deliveries {
 
     /// Removes the kept alerts that the Alertmanager has resolved. The Alertmanager is asked only if there are kept alerts.
     pub(crate) async fn remove_resolved(&mut self, alerts: &mut Vec<Arc<Alert>>, endpoint: &Endpoint) {
-        if !alerts.iter().any(|alert| alert.is_kept && self.alerts.contains_key(&key_of(&alert.labels))) {
+        alerts.iter().for_each(|alert| self.inherit(alert));
+        if !alerts.iter().any(|alert| is_kept(alert) && self.alerts.contains_key(&key_of(&alert.labels))) {
             return;
         }
         self.update_listing(endpoint).await;
         let Some(listing) = &self.listing else { return };
-        let (now, now_ms) = (self.clock.now(), self.clock.wall_ms());
+        let now_ms = self.clock.wall_ms();
         let mut newly_resolved = 0;
         alerts.retain(|alert| {
             let Some(delivery) = self.alerts.get_mut(&key_of(&alert.labels)) else { return true };
             let is_same = alert.starts_at_ms == delivery.starts_at_ms;
-            if !alert.is_kept || !is_same || delivery.ends_at_ms <= now_ms || listing.asked <= delivery.accepted {
+            let is_newer = delivery.accepted.is_some_and(|accepted| listing.asked <= accepted);
+            if !is_kept(alert) || !is_same || delivery.ends_at_ms <= now_ms || is_newer {
                 return true;
             }
             let is_listed = listing.alerts.contains(&key_of(&alert.labels));
-            let accepted_ms = now_ms - (now - delivery.accepted + CLOCK_TOLERANCE).as_millis() as i64;
+            let accepted_ms = delivery.accepted_at.saturating_sub(CLOCK_TOLERANCE).as_ms();
             let was_running = listing.process.started_ms.is_some_and(|started_ms| started_ms < accepted_ms);
             if !is_listed && (was_running || delivery.holder == Some(listing.process)) {
                 newly_resolved += usize::from(!std::mem::replace(&mut delivery.is_resolved, true));
@@ -125,21 +131,37 @@ impl Deliveries {
         }
     }
 
+    /// Notes the delivery of a kept alert by a former ruler, unless this process has delivered the alert since.
+    fn inherit(&mut self, alert: &Alert) {
+        let Precedence::Yields { delivered_by_predecessor: Some(valid) } = &alert.precedence else { return };
+        if valid.end.as_ms() > self.clock.wall_ms() {
+            self.alerts.entry(key_of(&alert.labels)).or_insert(Delivery {
+                starts_at_ms: alert.starts_at_ms,
+                ends_at_ms: valid.end.as_ms(),
+                accepted: None,
+                accepted_at: valid.start,
+                holder: None,
+                is_resolved: false,
+            });
+        }
+    }
+
     /// Notes that the Alertmanager has accepted alerts.
     pub(crate) fn note_accepted(&mut self, alerts: &[Arc<Alert>]) {
-        let accepted = self.clock.now();
+        let (now, accepted_at) = (self.clock.now(), Timestamp(self.clock.wall_ms()));
         for alert in alerts {
             let key = key_of(&alert.labels);
             let holder = self.alerts.remove(&key).and_then(|before| before.holder);
             if alert.is_firing {
                 let Alert { starts_at_ms, ends_at_ms, .. } = **alert;
-                self.alerts.insert(key, Delivery { starts_at_ms, ends_at_ms, accepted, holder, is_resolved: false });
+                let accepted = Some(now);
+                let delivery = Delivery { starts_at_ms, ends_at_ms, accepted, accepted_at, holder, is_resolved: false };
+                self.alerts.insert(key, delivery);
             }
         }
-        if accepted >= self.next_cleaning {
-            self.next_cleaning = accepted + CLEANING_PAUSE;
-            let now_ms = self.clock.wall_ms();
-            self.alerts.retain(|_, delivery| delivery.ends_at_ms > now_ms);
+        if now >= self.next_cleaning {
+            self.next_cleaning = now + CLEANING_PAUSE;
+            self.alerts.retain(|_, delivery| delivery.ends_at_ms > accepted_at.as_ms());
         }
     }
 
@@ -183,6 +205,10 @@ impl Listing {
         };
         Ok(Self { asked, process: Process { started_ms }, alerts: listed.iter().map(key).collect() })
     }
+}
+
+fn is_kept(alert: &Alert) -> bool {
+    alert.is_firing && alert.precedence != Precedence::Overrides
 }
 
 fn key_of(labels: &Labels) -> u64 {

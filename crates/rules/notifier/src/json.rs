@@ -76,6 +76,7 @@ fn push_text(json: &mut String, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::alert::Precedence;
 
     fn alert(
         annotations: &[(&str, &str)],
@@ -91,7 +92,7 @@ mod tests {
             starts_at_ms,
             ends_at_ms,
             is_firing: false,
-            is_kept: false,
+            precedence: Precedence::Overrides,
             generator_url: generator_url.to_owned(),
         })
     }

@@ -104,6 +104,7 @@ mod tests {
     use model::Labels;
 
     use super::*;
+    use crate::alert::Precedence;
 
     fn alerts(times: impl IntoIterator<Item = i64>) -> Vec<Arc<Alert>> {
         let labels = Labels::empty();
@@ -114,7 +115,7 @@ mod tests {
             starts_at_ms: 0,
             ends_at_ms: 0,
             is_firing: false,
-            is_kept: false,
+            precedence: Precedence::Overrides,
             generator_url: String::new(),
         };
         times.into_iter().map(|starts_at_ms| Arc::new(Alert { starts_at_ms, ..plain.clone() })).collect()

@@ -30,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use model::Timestamp;
 use parking_lot::Mutex;
 use rules::Group;
@@ -257,7 +258,7 @@ impl GroupLoop {
         if services.storage.outage.cause().is_none() {
             services.clock.timeout(SEARCH_LIMIT, services.sites.wait_for_searched_recordings()).await;
         }
-        self.follow_catch_up(state);
+        self.follow_catch_up(order, state).await;
         self.wait_for_inputs(order, state, tick).await;
         let unfinished = state.replays.unfinished(order, chosen, tick, services).await;
         let finished = predecessor::finished(chosen, tick, &order.group, services).await;
@@ -300,19 +301,25 @@ impl GroupLoop {
     }
 
     /// Takes over what the evaluations of past ticks have found.
-    fn follow_catch_up(&self, state: &mut State<'_>) {
+    async fn follow_catch_up(&self, order: &Order, state: &mut State<'_>) {
         let Subgroups { plan, states, .. } = &mut state.subgroups;
-        for (subgroup, finding) in state.requests.take_findings() {
-            if let Some(subgroup_state) = states.get_mut(&subgroup) {
-                subgroup_state.follow(&finding, plan, &self.services);
-            }
-        }
+        let (plan, mut findings) = (&*plan, state.requests.take_findings());
+        let following = states.iter_mut().filter_map(|(subgroup, subgroup_state)| {
+            let findings = findings.remove(subgroup)?;
+            Some(async move {
+                for finding in findings {
+                    subgroup_state.follow(&finding, plan, order, &self.services).await;
+                }
+            })
+        });
+        let following: Vec<_> = following.collect();
+        join_all(following).await;
     }
 
     /// Takes over what the catch-up has found between two ticks, so that a late site's alerts do not also wait for the next tick.
     async fn follow_at_once(&self, order: &Order, state: &mut State<'_>, last_tick: Timestamp) {
         let services = &self.services;
-        self.follow_catch_up(state);
+        self.follow_catch_up(order, state).await;
         self.status.lock().rules = state.subgroups.rule_statuses();
         Continuity { plan: &state.subgroups.plan, order, tick: order.tick(last_tick), services }
             .save(&mut state.subgroups.states)

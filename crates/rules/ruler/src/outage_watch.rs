@@ -135,7 +135,7 @@ fn send(services: &Services, BuiltIn { name, summary }: BuiltIn, cause: &Failure
     ]);
     let generator_url = external_url + "/rules";
     let is_firing = ends_at_ms > services.clock.wall_ms();
-    let alert =
-        notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, is_firing, is_kept: false, generator_url };
+    let precedence = notifier::Precedence::Overrides;
+    let alert = notifier::Alert { labels, annotations, starts_at_ms, ends_at_ms, is_firing, precedence, generator_url };
     notifier.send(vec![alert]);
 }

@@ -101,6 +101,9 @@ pub(crate) struct Found {
 }
 
 impl Alerts {
+    /// A firing alert is valid for this many resend delays, or intervals if these are longer.
+    pub const VALID_DELAYS: u32 = 4;
+
     /// All alerts, by their labels.
     pub fn iter(&self) -> impl Iterator<Item = &Alert> {
         self.alerts.values()
@@ -184,7 +187,7 @@ impl Alerts {
     /// resolved. They count as sent from then on.
     pub fn take_due(&mut self, now_ms: i64, resend_delay: Duration, interval: Duration) -> Vec<Alert> {
         let delay_ms = milliseconds(resend_delay);
-        let valid_ms = 4 * milliseconds(interval.max(resend_delay));
+        let valid_ms = milliseconds(interval.max(resend_delay).saturating_mul(Self::VALID_DELAYS));
         let due = self.alerts.values_mut().filter(|alert| alert.is_due(now_ms, delay_ms));
         due.map(|alert| {
             alert.last_sent_ms = Some(now_ms);

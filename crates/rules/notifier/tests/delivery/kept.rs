@@ -9,7 +9,8 @@ use futures::future::BoxFuture;
 use go_compat::{Decimals, format_rfc3339};
 use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpError, Outgoing, Transport};
-use notifier::{Alert, Notifier};
+use model::Timestamp;
+use notifier::{Alert, Notifier, Precedence};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use stdx::{Clock, Instant, Tasks, TimeSource};
@@ -87,7 +88,7 @@ impl Test {
     }
 
     fn kept(&self) -> Alert {
-        Alert { is_kept: true, ..self.firing() }
+        Alert { precedence: Precedence::Yields { delivered_by_predecessor: None }, ..self.firing() }
     }
 
     /// Whether Alertmanager has the alert a minute after it was queued.
@@ -152,4 +153,21 @@ async fn a_receiver_without_a_start_time_has_resolved_only_what_it_has_listed() 
     assert!(test.is_revived().await && test.is_revived().await);
     assert!(test.fires_after(test.kept()).await);
     assert!(!test.is_revived().await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_delivery_of_a_predecessor_counts_until_it_expires_or_alertmanager_restarts() {
+    for (started_ms, valid_for, is_sent) in
+        [(LONG_AGO_MS, MINUTE, false), (LONG_AGO_MS, Duration::ZERO, true), (Some(START_MS), MINUTE, true)]
+    {
+        let test = Test::new(started_ms).await;
+        test.alertmanager.0.lock().active.clear();
+        let valid = Timestamp(START_MS)..Timestamp(test.clock.wall_ms()).saturating_add(valid_for);
+        let precedence = Precedence::Yields { delivered_by_predecessor: Some(valid) };
+        for minute in 0..5 {
+            let inherited =
+                Alert { labels: alert("Inherited").labels, precedence: precedence.clone(), ..test.firing() };
+            assert_eq!(test.fires_after(inherited).await, is_sent, "{started_ms:?}, {valid_for:?}, minute {minute}");
+        }
+    }
 }

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use http_client::HttpClientConfig;
 use model::Labels;
-use notifier::{Alert, AlertmanagerSet, Notifier, Settings};
+use notifier::{Alert, AlertmanagerSet, Notifier, Precedence, Settings};
 use stdx::Clock;
 
 fn alert(name: &str) -> Alert {
@@ -23,7 +23,7 @@ fn alert(name: &str) -> Alert {
         starts_at_ms: 1_783_944_000_123,
         ends_at_ms: 1_783_944_240_000,
         is_firing: false,
-        is_kept: false,
+        precedence: Precedence::Overrides,
         generator_url: "http://localhost:9090/graph?g0.expr=up&g0.tab=1".to_owned(),
     }
 }

@@ -123,7 +123,7 @@ impl Column<'_> {
         found.extend(skipped.into_iter().map(|subgroup| (subgroup, Err(failure.clone()))));
         let work = self.states.iter_mut().map(|state| {
             let input = Input { queries, found: found.remove(state.subgroup()) };
-            state.evaluate(rule, &order.group, Turn { tick, started, places }, services, input)
+            state.evaluate(rule, Turn { order, tick, started, places }, services, input)
         });
         let outcomes = join_all(work.collect::<Vec<_>>()).await;
         let states = || self.states.iter().zip(&outcomes);

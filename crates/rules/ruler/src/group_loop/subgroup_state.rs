@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
+use futures::future::join_all;
 use model::{Labels, TargetId, Timestamp};
 use rules::{Class, Senders};
 
@@ -198,18 +199,22 @@ impl SubgroupState {
     }
 
     /// Takes over what the catch-up has found.
-    pub(crate) fn follow(&mut self, finding: &Finding, plan: &Plan, services: &Services) {
-        let group = &plan.group;
+    pub(crate) async fn follow(&mut self, finding: &Finding, plan: &Plan, order: &Order, services: &Services) {
         let (Finding::Replayed(past) | Finding::Filled(past)) = finding;
-        for (id, rule) in plan.ids.iter().zip(&group.rules) {
-            let Some((state, found)) = self.rules.get_mut(id).zip(past.rules.get(id)) else { continue };
+        let mut following = Vec::new();
+        for (id, state) in &mut self.rules {
+            let Some(found) = past.rules.get(id) else { continue };
             match finding {
-                Finding::Replayed(_) => state.follow(found, past.tick.as_ms(), rule, group, services),
+                Finding::Replayed(_) => {
+                    let rule = &plan.group.rules[plan.positions[id]];
+                    following.push(state.follow(found, past.tick.as_ms(), rule, order, services));
+                }
                 Finding::Filled(_) => {
-                    state.alerts_mut().correct(&found.alerts, past.tick.saturating_add(group.interval).as_ms());
+                    state.alerts_mut().correct(&found.alerts, past.tick.saturating_add(plan.group.interval).as_ms());
                 }
             }
         }
+        join_all(following).await;
         if matches!(finding, Finding::Replayed(_)) {
             self.last_replayed = Some(past.tick);
         }

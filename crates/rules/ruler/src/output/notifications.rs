@@ -1,10 +1,11 @@
 //! Sends the alerts of rules to Alertmanagers.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{Labels, LabelsBuilder, TenantId};
-use notifier::Notifiers;
+use model::{Labels, LabelsBuilder, TenantId, Timestamp};
+use notifier::{Notifiers, Precedence};
 use parking_lot::Mutex;
 use rules::{Alert, Alerts, Context, Group, Rule};
 
@@ -28,6 +29,15 @@ pub(crate) struct Notifications {
     pub(crate) sites: Arc<KnownSites>,
 }
 
+/// The alerts of a rule that fire without present samples. They do not revive what an Alertmanager has resolved.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Kept {
+    /// The alerts that have fired by this time are kept; `None`: no alert is.
+    pub(crate) fired_by: Option<Timestamp>,
+    /// A tick at which a former ruler was still sending the alerts.
+    pub(crate) predecessor_tick: Option<Timestamp>,
+}
+
 impl Notifications {
     /// What the templates of a group can use.
     pub(crate) fn context_of(&self, group: &Group, subgroup: &Subgroup) -> Context {
@@ -37,17 +47,8 @@ impl Notifications {
         Context { external_labels: with_scope(context.external_labels, own), ..context }
     }
 
-    /// Sends the alerts that are due after an evaluation.
-    pub(crate) fn send_due(&self, alerts: &mut Alerts, rule: &Rule, group: &Group, tick_ms: i64) {
-        self.send(self.take_due(alerts, group, tick_ms), rule, alerts.kept_ms());
-    }
-
-    /// Sends the alerts that are due at a tick without an evaluation. All firing ones count as kept.
-    pub(crate) fn send_kept(&self, alerts: &mut Alerts, rule: &Rule, group: &Group, tick_ms: i64) {
-        self.send(self.take_due(alerts, group, tick_ms), rule, Some(i64::MAX));
-    }
-
-    fn take_due(&self, alerts: &mut Alerts, group: &Group, tick_ms: i64) -> Vec<Alert> {
+    /// The alerts that are due at a tick. They count as sent from then on.
+    pub(crate) fn take_due(&self, alerts: &mut Alerts, group: &Group, tick_ms: i64) -> Vec<Alert> {
         let mut due = alerts.take_due(tick_ms, self.resend_delay, group.interval);
         // The time for which an alert is valid begins when it is sent, which is after the wait of its tick.
         let wait_ms = milliseconds(Schedule::for_group(group).wait);
@@ -61,8 +62,7 @@ impl Notifications {
         due
     }
 
-    /// Sends alerts. Those that have fired by `kept_ms` are kept, so they do not revive what an Alertmanager has resolved.
-    pub(crate) fn send(&self, mut due: Vec<Alert>, rule: &Rule, kept_ms: Option<i64>) {
+    pub(crate) fn send(&self, mut due: Vec<Alert>, rule: &Rule, group: &Group, kept: Kept) {
         if due.is_empty() {
             return;
         }
@@ -76,13 +76,28 @@ impl Notifications {
             starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
             ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
             is_firing: alert.resolved_at_ms.is_none(),
-            is_kept: alert.resolved_at_ms.is_none()
-                && alert.fired_at_ms.is_some_and(|time_ms| Some(time_ms) <= kept_ms),
+            precedence: self.precedence_of(&alert, group, kept),
             generator_url: generator_url.clone(),
             // Only the notifier says whose alert it is.
             labels: if self.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },
         });
         self.notifiers.of(&self.tenant).send(alerts.collect());
+    }
+
+    fn precedence_of(&self, alert: &Alert, group: &Group, kept: Kept) -> Precedence {
+        let fired_at = Timestamp(alert.fired_at_ms.unwrap_or(alert.active_at_ms));
+        if alert.resolved_at_ms.is_some() || Some(fired_at) > kept.fired_by {
+            return Precedence::Overrides;
+        }
+        // The former ruler may have ended before the alerts that began at its last tick had left its queue.
+        let predecessor_tick = kept.predecessor_tick.filter(|tick| fired_at < *tick);
+        Precedence::Yields { delivered_by_predecessor: predecessor_tick.map(|tick| self.last_delivery(tick, group)) }
+    }
+
+    /// The earliest time at which a ruler that has had a tick has last sent a firing alert, and until when the alert is then valid.
+    fn last_delivery(&self, tick: Timestamp, group: &Group) -> Range<Timestamp> {
+        let sent_at = tick.saturating_sub(self.resend_delay);
+        sent_at..sent_at.saturating_add(self.resend_delay.max(group.interval).saturating_mul(Alerts::VALID_DELAYS))
     }
 }
 

@@ -5,7 +5,7 @@ mod format;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use model::TenantId;
+use model::{TenantId, Timestamp};
 use rules::{Alerts, Restoring, Rule};
 use shared_state::{Entry, Found, Key, SharedState, Space, StateError, Version};
 use simd::xxhash::xxh3_64;
@@ -52,6 +52,8 @@ pub(crate) struct Saved {
     place: Option<Place>,
     /// The [`essence`] of the saved alerts.
     essence: u64,
+    /// The tick after which this ruler has saved the alerts.
+    tick: Timestamp,
     /// The tick from which active alerts are saved again although their essence is the same.
     due_ms: i64,
     /// The values of sites whose alerts have moved into this subgroup. They are deleted once this subgroup has saved those alerts.
@@ -146,6 +148,11 @@ impl Saved {
         self.essence == essence(alerts)
     }
 
+    /// Lets the next save happen at the latest some time after the last one.
+    pub(crate) fn shorten_pause(&mut self, longest: Duration) {
+        self.due_ms = self.due_ms.min(self.tick.saturating_add(longest).as_ms());
+    }
+
     /// Saves the alerts as of a tick, if that is needed.
     pub(crate) async fn save(
         &mut self,
@@ -184,7 +191,8 @@ impl Saved {
         };
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
         let place = (version != Version::Absent).then_some(Place { hash, version });
-        let moved = std::mem::replace(self, Self { place, essence, due_ms, ..Self::unsaved(&self.subgroup) }).moved;
+        let saved = Self { place, essence, tick: Timestamp(tick_ms), due_ms, ..Self::unsaved(&self.subgroup) };
+        let moved = std::mem::replace(self, saved).moved;
         try_join_all(moved.iter().map(|of_site| of_site.delete(store)).collect::<Vec<_>>()).await?;
         let Some(former) = former else { return Ok(()) };
         delete(former, &self.subgroup, store).await

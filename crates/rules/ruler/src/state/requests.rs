@@ -78,7 +78,7 @@ pub(crate) struct Requests {
     /// What the replay of each subgroup begins with.
     handed_over: Mutex<BTreeMap<Subgroup, PastTick>>,
     /// In the order of their ticks. The loop takes them as soon as it is between two evaluations.
-    findings: Mutex<Vec<(Subgroup, Finding)>>,
+    findings: Mutex<BTreeMap<Subgroup, Vec<Finding>>>,
     found: Notify,
 }
 
@@ -171,7 +171,7 @@ impl Requests {
     }
 
     pub(crate) fn report(&self, subgroup: &Subgroup, finding: Finding) {
-        self.findings.lock().push((subgroup.clone(), finding));
+        self.findings.lock().entry(subgroup.clone()).or_default().push(finding);
         self.found.notify_one();
     }
 
@@ -180,7 +180,7 @@ impl Requests {
         self.found.notified().await;
     }
 
-    pub(crate) fn take_findings(&self) -> Vec<(Subgroup, Finding)> {
+    pub(crate) fn take_findings(&self) -> BTreeMap<Subgroup, Vec<Finding>> {
         std::mem::take(&mut self.findings.lock())
     }
 }

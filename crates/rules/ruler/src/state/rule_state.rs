@@ -1,7 +1,8 @@
 //! The state of a rule between two evaluations.
 
+mod notifying;
+
 use std::collections::BTreeSet;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,6 @@ use stdx::Instant;
 use tokio::sync::Semaphore;
 
 use super::former_sites;
-use super::requests::PastRule;
 use crate::failure::Failure;
 use crate::groups::division::Subgroup;
 use crate::groups::order::Order;
@@ -27,9 +27,6 @@ use crate::services::Services;
 use crate::status::{Health, RuleStatus};
 use crate::time::milliseconds;
 use crate::waits::outage::Outage;
-
-/// How long alerts wait for the answer that tells whether another ruler has stored their tick, and sends them.
-const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 
 /// A rule with its alerts and its stored series.
 #[derive(Debug)]
@@ -60,6 +57,8 @@ pub(crate) struct RuleState {
     last_result_ms: Option<i64>,
     result_count: usize,
     notified: Notified,
+    /// The tick after which a former ruler has saved the alerts that this ruler has begun with.
+    predecessor_tick: Option<Timestamp>,
     /// When the last evaluation ended, without the wait for the entries of scrapes.
     pub(crate) ended: Option<Instant>,
     pub(crate) status: RuleStatus,
@@ -93,6 +92,7 @@ pub(crate) struct Input<'a> {
 /// How a rule is evaluated for a subgroup at the present tick.
 #[derive(Clone, Copy)]
 pub(crate) struct Turn<'a> {
+    pub(crate) order: &'a Order,
     pub(crate) tick: Tick,
     /// When the evaluation of the rule began.
     pub(crate) started: Instant,
@@ -125,6 +125,7 @@ impl RuleState {
             last_result_ms: None,
             result_count: 0,
             notified: Notified::Never,
+            predecessor_tick: None,
             ended: None,
             status: RuleStatus::default(),
         }
@@ -210,6 +211,7 @@ impl RuleState {
         self.alerts = alerts;
         // Alerts are saved when they change. Sent as of that tick, they could have expired.
         self.alerts_tick_ms = self.alerts_tick_ms.max(tick_ms);
+        self.predecessor_tick = Some(Timestamp(tick_ms));
         self.knowledge = Knowledge::Complete;
     }
 
@@ -272,27 +274,9 @@ impl RuleState {
         (1..=milliseconds(tick.interval)).contains(&self.alerts_tick_ms.saturating_sub(tick.at.tick_ms))
     }
 
-    /// Passes a tick without an evaluation.
-    fn keep_alerts(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
-        let tick_ms = tick.at.tick_ms;
-        let is_first = self.notified == Notified::Never && !tick.may_be_repeated && !self.needs_restoring();
-        if is_first && self.waits() && rule.alerting().is_some() {
-            // A rule that waits stores nothing, so it can't tell whether the former owner evaluates this tick, too.
-            self.knowledge = Knowledge::Provisional;
-            self.notified = Notified::AtNextTick;
-        } else if !self.skips(tick) || self.alerts_tick_ms == tick_ms {
-            // The former owner may have ended before it sent the alerts of this tick. Older ones may lack a change that it has not saved.
-            services.notifications.send_kept(&mut self.alerts, rule, group, tick_ms);
-        }
-        if self.waits() && !self.is_ahead_of(tick) {
-            self.alerts_tick_ms = tick_ms;
-        }
-        self.show_alerts(rule);
-    }
-
     /// Passes a tick without an evaluation, because the history that the rule reads is not imported yet.
     pub(crate) fn wait_for_import(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
-        services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
+        self.send_kept(rule, group, tick, services);
         self.show_alerts(rule);
         self.status.waits_for_import = true;
         "the rule is not evaluated until the history that it reads is imported".clone_into(&mut self.status.last_error);
@@ -302,12 +286,12 @@ impl RuleState {
     pub(crate) async fn evaluate(
         &mut self,
         rule: &Rule,
-        group: &Group,
         turn: Turn<'_>,
         services: &Arc<Services>,
         input: Input<'_>,
     ) -> bool {
-        let Turn { tick, started, places } = turn;
+        let Turn { order, tick, started, places } = turn;
+        let group = &*order.group;
         if self.waits() || self.skips(tick) {
             self.keep_alerts(rule, group, tick, services);
             if self.needs_result(tick) {
@@ -341,7 +325,7 @@ impl RuleState {
                 self.result_count = series.len();
                 match rule.alerting() {
                     Some(_) => {
-                        let stored = self.store_and_notify(series, rule, group, tick, services).await;
+                        let stored = self.store_and_notify(series, rule, order, tick, services).await;
                         self.end_predecessor(stored, tick, &services.writer).await
                     }
                     None => self.store(ending(replayed, series), tick, &services.writer).await,
@@ -350,7 +334,7 @@ impl RuleState {
             Err(error) => {
                 // What has fired goes on, as far as anyone knows: its Alertmanagers would otherwise resolve it.
                 if error.is_temporary && rule.alerting().is_some() {
-                    services.notifications.send_kept(&mut self.alerts, rule, group, tick.at.tick_ms);
+                    self.send_kept(rule, group, tick, services);
                 }
                 Err(error)
             }
@@ -377,31 +361,6 @@ impl RuleState {
         self.alerts = alerts;
         self.status.last_evaluation_ms = Some(services.clock.wall_ms());
         self.show_health(outcome.as_ref().err());
-    }
-
-    /// Takes the state of the replay after a tick. If the rule waits, it sends these alerts instead of the frozen ones.
-    pub(crate) fn follow(
-        &mut self,
-        replayed: &PastRule,
-        tick_ms: i64,
-        rule: &Rule,
-        group: &Group,
-        services: &Services,
-    ) {
-        self.replayed.clone_from(&replayed.unhidden);
-        let now_ms = self.alerts_tick_ms;
-        // Alertmanagers know of later ticks if the rule was on time before a restart, an upgrade or the return of its ring.
-        if !self.waits() || self.needs_restoring() || self.alerts.has_changed_between(tick_ms, now_ms) {
-            return;
-        }
-        let paused = self.alerts.replace(&replayed.alerts, tick_ms);
-        services.notifications.send(paused, rule, None);
-        services.notifications.send_due(&mut self.alerts, rule, group, now_ms);
-        self.knowledge = Knowledge::Complete;
-        self.notified = Notified::Before;
-        self.status.last_evaluation_ms = Some(tick_ms);
-        self.show_alerts(rule);
-        self.show_health(replayed.failure.as_ref());
     }
 
     fn report(&self, error: &Failure, rule: &Rule, group: &Group, outage: &Outage) {
@@ -455,37 +414,6 @@ impl RuleState {
         })?;
         series.extend(self.alerts.keep_firing_series(rule));
         Ok(series)
-    }
-
-    /// Stores the result of an alerting rule, and sends its alerts unless another ruler has stored the tick first.
-    async fn store_and_notify(
-        &mut self,
-        series: Vec<(Labels, Value)>,
-        rule: &Rule,
-        group: &Group,
-        tick: Tick,
-        services: &Services,
-    ) -> Result<(), Failure> {
-        let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
-        let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
-        let is_second = matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer);
-        match self.notified {
-            Notified::Before if is_second => {}
-            // The former owner still runs, and may have sent other alerts. The next tick continues with those that it saves.
-            Notified::Never if is_second && !tick.may_be_repeated => {
-                self.knowledge = Knowledge::Missing;
-                self.notified = Notified::AtNextTick;
-            }
-            // A ruler that takes over sends once in any case: the former one may have ended between storing and sending.
-            _ => {
-                services.notifications.send_due(&mut self.alerts, rule, group, tick.at.tick_ms);
-                self.notified = Notified::Before;
-            }
-        }
-        match answer {
-            Some(answer) => answer.map(drop),
-            None => storing.await.map(drop),
-        }
     }
 
     /// Stores the result of an evaluation.

@@ -108,3 +108,31 @@ fn starts(rulers: &[(&str, Running)]) -> BTreeMap<String, i64> {
     let alerts = rulers.iter().flat_map(|(_, ruler)| ruler.groups()).flat_map(|mut it| it.rules.remove(0).alerts);
     alerts.map(|alert| (alert.labels.value("cluster").to_owned(), alert.active_at_ms)).collect()
 }
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_whose_ruler_is_killed_as_it_sends_the_end_stays_resolved_while_its_site_is_late() {
+    const PHASE: &str = "{alert: Phase, expr: age < 200}, {record: copy, expr: age}";
+    // The first alert ends at the present, and the second one in the replay.
+    for link in [Link::Up, Link::Behind(30)] {
+        let world = World::new();
+        let site = Site::start(&world, "a", Link::Up);
+        let ruler = world.start(PHASE, Duration::from_secs(3600));
+        world.sleep(1).await;
+        site.set_link(link);
+        world.sleep(2).await;
+        assert_eq!(world.alertmanager.take_starts(), ["Phase"]);
+        // The group saves its alerts only when all results of the tick are stored.
+        world.storage.set_write_time(Duration::from_secs(1));
+        while !world.alertmanager.firing().is_empty() {
+            world.clock.sleep(Duration::from_millis(1)).await;
+        }
+        ruler.kill().await;
+        site.set_link(Link::Cut);
+        // So the next ruler can't learn of the end from Alertmanager.
+        world.alertmanager.restart();
+        world.clock.sleep(2 * INTERVAL).await;
+        let _ruler = world.start(PHASE, Duration::from_secs(3600));
+        world.sleep(5).await;
+        assert_eq!(world.alertmanager.take_starts(), [""; 0]);
+    }
+}

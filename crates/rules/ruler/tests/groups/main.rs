@@ -99,10 +99,10 @@ impl World {
         Self {
             meta: Arc::new(MemoryMeta::new(clock.clone())),
             bucket: bucket.unwrap(),
+            alertmanager: FakeAlertmanager::new(clock.clone()),
             clock,
             cluster: FakeCluster::new(),
             storage: FakeStorage::new(),
-            alertmanager: Arc::default(),
             scrapers: Tasks::new(),
             import: ruler::ImportProgress::default(),
             site_label: "cluster",

@@ -36,3 +36,37 @@ async fn kept_alerts_stay_resolved_until_samples_confirm_them() {
         assert_eq!(sent_within(&world, 4).await, both);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_ruler_sends_kept_alerts_that_are_lost_or_have_expired_but_not_resolved_ones() {
+    #[derive(Clone, Copy, Debug, PartialEq)]
+    enum Cause {
+        Resolved,
+        Restarted,
+        Expired,
+    }
+    // The kill comes at each phase of the sending and the saving.
+    for (cause, seconds) in [Cause::Resolved, Cause::Restarted, Cause::Expired]
+        .into_iter()
+        .flat_map(|cause| (0..150).step_by(13).map(move |seconds| (cause, seconds)))
+    {
+        let world = World::new();
+        let site = Site::start(&world, "east", Link::Up);
+        let mut running = world.start(RULES, Duration::from_secs(3600));
+        world.sleep(3).await;
+        site.set_link(Link::Cut);
+        world.clock.sleep(Duration::from_secs(60 + seconds)).await;
+        for successor in 0..2 {
+            running.kill().await;
+            match cause {
+                Cause::Resolved => world.alertmanager.resolve_all(),
+                Cause::Restarted => world.alertmanager.restart(),
+                Cause::Expired => world.sleep(5).await,
+            }
+            running = world.start(RULES, Duration::from_secs(3600));
+            world.sleep(5).await;
+            let expected = if cause == Cause::Resolved { &[][..] } else { &["OnTime", "Waits"] };
+            assert_eq!(world.alertmanager.firing(), expected, "{cause:?} after {seconds} s, successor {successor}");
+        }
+    }
+}

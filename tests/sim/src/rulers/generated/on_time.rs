@@ -58,9 +58,7 @@ impl OnTime<'_> {
         let Self { rule, timeline, .. } = *self;
         let is_searching = |time_ms: i64| searches.iter().any(|search| search.contains(&time_ms));
         let starts = sent.0.iter().filter(|(_, starts_ms)| starts_ms.is_some());
-        let is_in_order = starts.is_sorted_by(|a, b| {
-            a.1 < b.1 || is_searching(b.0 - rule.schedule.wait_ms()) || self.is_kept_after_unsaved_end(sent, b.0)
-        });
+        let is_in_order = starts.is_sorted_by(|a, b| a.1 < b.1 || is_searching(b.0 - rule.schedule.wait_ms()));
         ensure!(is_in_order, "has ended, and then fired again without a later start");
         let mut possible = BTreeSet::from([State::Inactive]);
         // The states of its replay at the last tick, and at all ticks. A new ruler replays it from where its group stands.
@@ -108,15 +106,6 @@ impl OnTime<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Whether an alert is sent at a time because a new ruler keeps it for a late site. The former ruler has resolved the alert at an
-    /// earlier tick, and was killed before it had saved that.
-    fn is_kept_after_unsaved_end(&self, sent: &History, time_ms: i64) -> bool {
-        let Some(&(ended_ms, _)) = sent.0.iter().rfind(|(sent_ms, _)| *sent_ms < time_ms) else { return false };
-        let was_killed = self.timeline.take_overs().any(|it| (it.start..it.start + UNDER_WAY_MS).contains(&ended_ms));
-        let is_later_tick = time_ms - ended_ms > self.rule.schedule.interval_ms - UNDER_WAY_MS;
-        was_killed && is_later_tick && self.timeline.late.iter().any(|period| period.contains(&time_ms))
     }
 
     /// The states that may follow one.
