@@ -31,6 +31,7 @@ pub enum Precedence {
     /// The alert is sent in any case.
     Overrides,
     /// The other sender may know better. A firing alert is not sent to an Alertmanager that has resolved it since it was delivered.
+    /// A resolved alert is not repeated to an Alertmanager in which another sender keeps it firing.
     Yields {
         /// If the alert was taken over from another process: from a time at or after which that process has sent the alert as firing,
         /// to a time before which the alert does not expire.

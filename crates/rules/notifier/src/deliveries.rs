@@ -1,11 +1,16 @@
-//! Finds the kept alerts that an Alertmanager has resolved, so that they are not revived.
+//! Finds the alerts that would undo what another sender has told an Alertmanager.
 //!
-//! Two centres can share Alertmanagers. One that has lost its samples repeats the alerts that fired before, while the other one
-//! sees them end. Alertmanager does not list resolved alerts. So an alert counts as resolved if it is missing although the same
-//! Alertmanager process has accepted it, and it has not expired. In any doubt the alert is sent. A ruler that has taken the alert over
-//! counts the last delivery of the former ruler as its own.
+//! Two centres can share Alertmanagers, which take the state of an alert from its last message. Both centres repeat their states, so
+//! an alert on which they disagree would fire and resolve with each repetition.
+//!
+//! - A centre that has lost its samples repeats the alerts that fired before, while the other one sees them end. Alertmanager does not
+//!   list resolved alerts. So a kept alert counts as resolved if it is missing although the same Alertmanager process has accepted it,
+//!   and it has not expired. A ruler that has taken the alert over counts the last delivery of the former ruler as its own.
+//! - A centre repeats its resolved alerts for 15 minutes, while the other one may find that they fire. Alertmanager then lists them.
+//!
+//! In any doubt an alert is sent.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,12 +32,16 @@ const REUSE_FACTOR: u32 = 10;
 const CLOCK_TOLERANCE: Duration = Duration::from_secs(60);
 /// The time between two removals of expired alerts.
 const CLEANING_PAUSE: Duration = Duration::from_secs(60);
+/// For how long it is remembered that the end of an alert was repeated against another sender. No ruler repeats an end for so long.
+const INSISTENCE_MEMORY: Duration = Duration::from_secs(3600);
 
 /// The firing alerts that one Alertmanager has accepted.
 pub(crate) struct Deliveries {
     clock: Clock,
     /// By the hash of their labels.
     alerts: HashMap<u64, Delivery>,
+    /// When the end of an alert was repeated although the alert was listed, by the hash of its labels and the time of that end.
+    insisted: HashMap<(u64, Timestamp), Instant>,
     /// `None` if the last request for it has failed.
     listing: Option<Listing>,
     next_listing: Instant,
@@ -57,8 +66,8 @@ struct Delivery {
 struct Listing {
     asked: Instant,
     process: Process,
-    /// The hashes of their labels.
-    alerts: HashSet<u64>,
+    /// Since when each has fired, by the hash of its labels; `None` if it does not tell.
+    alerts: HashMap<u64, Option<Timestamp>>,
 }
 
 /// One run of an Alertmanager, which loses its alerts when it ends.
@@ -71,6 +80,8 @@ struct Process {
 #[derive(Deserialize)]
 struct ListedAlert {
     labels: BTreeMap<String, String>,
+    #[serde(rename = "startsAt")]
+    starts_at: Option<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -88,16 +99,47 @@ enum ListingError {
 impl Deliveries {
     pub(crate) fn new(clock: Clock) -> Self {
         let now = clock.now();
-        Self { clock, alerts: HashMap::new(), listing: None, next_listing: now, next_cleaning: now }
+        Self {
+            clock,
+            alerts: HashMap::new(),
+            insisted: HashMap::new(),
+            listing: None,
+            next_listing: now,
+            next_cleaning: now,
+        }
     }
 
-    /// Removes the kept alerts that the Alertmanager has resolved. The Alertmanager is asked only if there are kept alerts.
-    pub(crate) async fn remove_resolved(&mut self, alerts: &mut Vec<Arc<Alert>>, endpoint: &Endpoint) {
+    /// Removes the alerts that yield to another sender. The Alertmanager is asked only if there are alerts that may have to.
+    pub(crate) async fn remove_contradicted(&mut self, alerts: &mut Vec<Arc<Alert>>, endpoint: &Endpoint) {
         alerts.iter().for_each(|alert| self.inherit(alert));
-        if !alerts.iter().any(|alert| is_kept(alert) && self.alerts.contains_key(&key_of(&alert.labels))) {
-            return;
+        let was_delivered = |alert: &Alert| self.alerts.contains_key(&key_of(&alert.labels));
+        if alerts.iter().any(|alert| is_kept(alert) && was_delivered(alert) || self.is_repeated_end(alert)) {
+            self.update_listing(endpoint).await;
+            self.remove_resolved(alerts, endpoint);
+            alerts.retain(|alert| !self.is_repeated_end(alert) || self.repeats_end(alert));
         }
-        self.update_listing(endpoint).await;
+    }
+
+    /// Whether an alert that yields is resolved, and the last message of this process has not had it as firing.
+    fn is_repeated_end(&self, alert: &Alert) -> bool {
+        let yields = alert.precedence != Precedence::Overrides;
+        yields && !alert.is_firing && !self.alerts.contains_key(&key_of(&alert.labels))
+    }
+
+    /// Decides whether the end of an alert is sent again.
+    fn repeats_end(&mut self, alert: &Alert) -> bool {
+        let (key, end) = (key_of(&alert.labels), Timestamp(alert.ends_at_ms));
+        match self.listing.as_ref().and_then(|listing| listing.alerts.get(&key).copied().flatten()) {
+            None => true,
+            Some(start) if start > end => false,
+            // The other sender may only keep the alert, and have sent it at the moment of its end. That sender yields to one more
+            // end, and a sender whose rule still finds the alert does not.
+            Some(_) => self.insisted.insert((key, end), self.clock.now()).is_none(),
+        }
+    }
+
+    /// Removes the kept alerts that the Alertmanager has resolved.
+    fn remove_resolved(&mut self, alerts: &mut Vec<Arc<Alert>>, endpoint: &Endpoint) {
         let Some(listing) = &self.listing else { return };
         let now_ms = self.clock.wall_ms();
         let mut newly_resolved = 0;
@@ -108,7 +150,7 @@ impl Deliveries {
             if !is_kept(alert) || !is_same || delivery.ends_at_ms <= now_ms || is_newer {
                 return true;
             }
-            let is_listed = listing.alerts.contains(&key_of(&alert.labels));
+            let is_listed = listing.alerts.contains_key(&key_of(&alert.labels));
             let accepted_ms = delivery.accepted_at.saturating_sub(CLOCK_TOLERANCE).as_ms();
             let was_running = listing.process.started_ms.is_some_and(|started_ms| started_ms < accepted_ms);
             if !is_listed && (was_running || delivery.holder == Some(listing.process)) {
@@ -162,6 +204,7 @@ impl Deliveries {
         if now >= self.next_cleaning {
             self.next_cleaning = now + CLEANING_PAUSE;
             self.alerts.retain(|_, delivery| delivery.ends_at_ms > accepted_at.as_ms());
+            self.insisted.retain(|_, at| now - *at < INSISTENCE_MEMORY);
         }
     }
 
@@ -182,7 +225,7 @@ impl Deliveries {
         self.listing = match listing.unwrap_or(Err(ListingError::Timeout)) {
             Ok(listing) => Some(listing),
             Err(error) => {
-                tracing::debug!(alertmanager = endpoint.url, %error, "can't list alerts, so all kept alerts are sent");
+                tracing::debug!(alertmanager = endpoint.url, %error, "can't list alerts, so all alerts are sent");
                 None
             }
         };
@@ -203,7 +246,9 @@ impl Listing {
         let key = |alert: &ListedAlert| {
             key_of(&Labels::from_pairs(alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))))
         };
-        Ok(Self { asked, process: Process { started_ms }, alerts: listed.iter().map(key).collect() })
+        let start = |alert: &ListedAlert| alert.starts_at.as_deref().and_then(go_compat::parse_rfc3339).map(Timestamp);
+        let alerts = listed.iter().map(|alert| (key(alert), start(alert))).collect();
+        Ok(Self { asked, process: Process { started_ms }, alerts })
     }
 }
 

@@ -112,7 +112,7 @@ impl Sender {
                     "dropped alerts that expired before they were sent"
                 );
             }
-            deliveries.remove_resolved(&mut alerts, &self.endpoint(&connection)).await;
+            deliveries.remove_contradicted(&mut alerts, &self.endpoint(&connection)).await;
             if !alerts.is_empty() {
                 self.deliver(&alerts, connection, &mut deliveries).await;
             }

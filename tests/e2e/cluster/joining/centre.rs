@@ -55,6 +55,10 @@ impl Centre {
         self.processes.clear();
     }
 
+    pub(super) fn kill_gateway(&mut self) {
+        self.processes.truncate(1);
+    }
+
     /// Kills the ingester, and starts it again after `meanwhile`. The gateway keeps running.
     pub(super) fn restart_store(&mut self, meanwhile: impl FnOnce(&Self)) {
         drop(self.processes.remove(0));

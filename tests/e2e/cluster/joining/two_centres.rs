@@ -1,9 +1,10 @@
 //! A site sends to two centres, which share an Alertmanager. One of them is lost for a while.
 
 use std::fs;
+use std::path::Path;
 
 use processes::free_ports;
-use serde_json::json;
+use serde_json::{Value, json};
 use stdx::Clock;
 
 use super::HOUR_S;
@@ -30,8 +31,19 @@ fn notifications(pager: &Receiver, target: &str) -> Vec<(i64, String)> {
     all.map(|(time_ms, it)| (time_ms, it["status"].as_str().unwrap().to_owned())).collect()
 }
 
-fn start_centre(pages: &Pages, alerting: u16) -> (Centre, Running) {
+/// Starts an Alertmanager that notifies a pager about each target. Returns its port, too.
+fn start_alertmanager(program: &Path, folder: &Path, pager: &Receiver) -> (Running, u16) {
+    let route = json!({"receiver": "pager", "group_by": ["target"], "group_wait": "1s", "group_interval": "3s"});
+    let hook = json!({"url": format!("http://127.0.0.1:{}/hook", pager.port)});
+    let config = json!({"route": route, "receivers": [{"name": "pager", "webhook_configs": [hook]}]});
+    fs::write(folder.join("alertmanager.yml"), config.to_string()).unwrap();
+    let port = free_ports(1)[0];
+    (Running::start(program, folder, &alertmanager_flags(port)), port)
+}
+
+fn start_centre(pages: &Pages, alerting: u16, rules: &Value, flags: &str) -> (Centre, Running) {
     let mut centre = Centre::start(HOUR_S);
+    flags.clone_into(&mut centre.more_flags);
     let target = |(at, name): (usize, &str)| {
         let labels = json!({"__metrics_path__": format!("/{at}"), "target": name});
         json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": labels})
@@ -40,10 +52,6 @@ fn start_centre(pages: &Pages, alerting: u16) -> (Centre, Running) {
     let targets: Vec<_> = TARGETS.into_iter().enumerate().map(target).collect();
     let job = json!({"job_name": "app", "scrape_interval": interval, "static_configs": targets});
     centre.write("scrape.yml", &json!({"scrape_configs": [job]}).to_string());
-    let rules = json!([
-        {"record": "size", "expr": "max_over_time(scrape_samples_scraped[5s])"},
-        {"alert": "Large", "expr": format!("size > {FINE}")},
-    ]);
     centre.write("rules.yml", &json!({"groups": [{"name": "all", "interval": interval, "rules": rules}]}).to_string());
     let alertmanagers = json!([{"static_configs": [{"targets": [format!("127.0.0.1:{alerting}")]}]}]);
     let config = json!({"rule_files": ["rules.yml"], "alerting": {"alertmanagers": alertmanagers}});
@@ -61,14 +69,14 @@ fn no_notification_and_no_sample_is_lost_with_one_of_two_centres() {
     let outage_s: i64 = std::env::var("OUTAGE_SECONDS").map_or(30, |text| text.parse().unwrap());
     let pager = Receiver::start();
     let folder = tempfile::tempdir().unwrap();
-    let route = json!({"receiver": "pager", "group_by": ["target"], "group_wait": "1s", "group_interval": "3s"});
-    let hook = json!({"url": format!("http://127.0.0.1:{}/hook", pager.port)});
-    let config = json!({"route": route, "receivers": [{"name": "pager", "webhook_configs": [hook]}]});
-    fs::write(folder.path().join("alertmanager.yml"), config.to_string()).unwrap();
-    let alerting = free_ports(1)[0];
-    let _alertmanager = Running::start(&alertmanager, folder.path(), &alertmanager_flags(alerting));
+    let (_alertmanager, alerting) = start_alertmanager(&alertmanager, folder.path(), &pager);
+    let rules = json!([
+        {"record": "size", "expr": "max_over_time(scrape_samples_scraped[5s])"},
+        {"alert": "Large", "expr": format!("size > {FINE}")},
+    ]);
     let pages = Pages::start(TARGETS.len(), FINE);
-    let [(kept, _first_scraper), (mut lost, _second_scraper)] = [(); 2].map(|()| start_centre(&pages, alerting));
+    let [(kept, _first_scraper), (mut lost, _second_scraper)] =
+        [(); 2].map(|()| start_centre(&pages, alerting, &rules, ""));
     let states = |target| notifications(&pager, target).into_iter().map(|(_, state)| state).collect::<Vec<_>>();
     let change = |target: &'static str, series| {
         let count = states(target).len();
@@ -123,4 +131,36 @@ fn no_notification_and_no_sample_is_lost_with_one_of_two_centres() {
     if let [_, _, (fired_ms, _), (resolved_ms, _)] = before[..] {
         eprintln!("after {outage_s} s, an ended alert was repeated for {} ms", resolved_ms - fired_ms);
     }
+}
+
+#[test]
+fn a_centre_without_its_gateway_does_not_resolve_an_alert_that_combines_sites() {
+    let Some(alertmanager) = testkit::tool("alertmanager") else {
+        return testkit::skip("two centres", "there is no Alertmanager: `make real-parts` builds it");
+    };
+    let pager = Receiver::start();
+    let folder = tempfile::tempdir().unwrap();
+    let (_alertmanager, alerting) = start_alertmanager(&alertmanager, folder.path(), &pager);
+    let expression = format!("max by (target) (max_over_time(scrape_samples_scraped[20s])) > {FINE}");
+    let rules = json!([{"alert": "Large", "expr": expression}]);
+    let pages = Pages::start(TARGETS.len(), FINE);
+    let [(healthy, _first_scraper), (mut blind, _second_scraper)] =
+        [(); 2].map(|()| start_centre(&pages, alerting, &rules, "--rules.alert.resend-delay=5s"));
+    let states = || notifications(&pager, TARGETS[0]).into_iter().map(|(_, state)| state).collect::<Vec<_>>();
+    let wait_for_firing = |centre: &Centre, count: f64| {
+        wait_until("the centre has the alerts", TIMEOUT, || {
+            centre.value("count(ALERTS) or vector(0)").filter(|it| *it == count)
+        });
+    };
+
+    pages.set(0, FIRING);
+    wait_for_firing(&healthy, 1.0);
+    wait_for_firing(&blind, 1.0);
+    blind.kill_gateway();
+    wait_for_firing(&blind, 0.0);
+    let repeated_s = now_s() + 30;
+    wait_until("the centres have repeated their alerts", TIMEOUT, || (now_s() >= repeated_s).then_some(()));
+    assert_eq!(states(), ["firing"]);
+    pages.set(0, FINE);
+    wait_until("the alert is resolved", TIMEOUT, || (states() == ["firing", "resolved"]).then_some(()));
 }

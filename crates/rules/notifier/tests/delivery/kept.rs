@@ -1,4 +1,4 @@
-//! Kept alerts are not sent to an Alertmanager that has resolved them.
+//! Alerts that yield do not undo what another sender has told an Alertmanager.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -169,5 +169,26 @@ async fn the_delivery_of_a_predecessor_counts_until_it_expires_or_alertmanager_r
                 Alert { labels: alert("Inherited").labels, precedence: precedence.clone(), ..test.firing() };
             assert_eq!(test.fires_after(inherited).await, is_sent, "{started_ms:?}, {valid_for:?}, minute {minute}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_end_is_repeated_once_against_an_older_alert_of_another_sender_and_never_against_a_newer_one() {
+    for (other_start_ms, expected) in [(START_MS, [true, false, false]), (START_MS + 2_000, [false; 3])] {
+        let test = Test::new(LONG_AGO_MS).await;
+        let end = Alert { is_firing: false, ends_at_ms: START_MS + 1_000, ..test.kept() };
+        let of_other =
+            json!({"labels": {"alertname": "Hot"}, "startsAt": format_rfc3339(other_start_ms, Decimals::Three)});
+        let is_sent = async |listed: Vec<Value>| {
+            test.alertmanager.0.lock().active.clone_from(&listed);
+            test.notifier.send(vec![end.clone()]);
+            test.clock.sleep(MINUTE).await;
+            test.alertmanager.0.lock().active != listed
+        };
+        assert!(is_sent(vec![of_other.clone()]).await, "the first end is news");
+        for expected in expected {
+            assert_eq!(is_sent(vec![of_other.clone()]).await, expected, "{other_start_ms}");
+        }
+        assert!(is_sent(Vec::new()).await, "the Alertmanager may have lost the end");
     }
 }

@@ -1,5 +1,6 @@
 //! The rules of a group in one of its subgroups, and what the state of its site means for them.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
@@ -93,6 +94,7 @@ impl SubgroupState {
                 rule.continue_series_of(late_id(*id));
             }
         }
+        self.note_missing_samples(rings, &sites, plan, tick);
         if matches!(action, Action::Wait { .. }) {
             let rules = order.configured.rules_beside(&order.group, subgroup);
             let inputs = rules.recorded_past(&order.group).iter().zip(rules.input_delays(&order.group));
@@ -106,6 +108,20 @@ impl SubgroupState {
             }
         }
         action
+    }
+
+    /// Tells each rule since when it runs without the samples of a site. A divided rule does so only for an expired ring.
+    fn note_missing_samples(&mut self, own: &LateRings, sites: &Sites, plan: &Plan, tick: Tick) {
+        let noticed_at = |rings| outage_at(rings, tick).map(|it| it.last_ring_since.saturating_add(LATE_AFTER));
+        let of_divided = noticed_at(&own.expired);
+        let of_undivided = LazyCell::new(|| {
+            let all = sites.late.values().chain(sites.late_scopes.values());
+            all.flat_map(|rings| [&rings.awaited, &rings.expired]).filter_map(noticed_at).max()
+        });
+        for (id, state) in &mut self.rules {
+            let is_divided = plan.group.rules[plan.positions[id]].undivided.is_none();
+            state.lacks_samples_since = if is_divided { of_divided } else { *of_undivided };
+        }
     }
 
     /// The period of an outage that may need a replay even if this tick has all its samples. An outage that has no known end counts as

@@ -12,7 +12,7 @@ use rules::{Alert, Alerts, Context, Group, Rule};
 use super::links::graph_link;
 use crate::groups::division::Subgroup;
 use crate::groups::schedule::Schedule;
-use crate::sites::KnownSites;
+use crate::sites::{KnownSites, Sites};
 use crate::time::milliseconds;
 
 /// More alerts than this are sent from another one on each time, so that a full queue does not always drop the same ones.
@@ -76,7 +76,7 @@ impl Notifications {
             starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
             ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
             is_firing: alert.resolved_at_ms.is_none(),
-            precedence: self.precedence_of(&alert, group, kept),
+            precedence: self.precedence_of(&alert, group, kept, &sites),
             generator_url: generator_url.clone(),
             // Only the notifier says whose alert it is.
             labels: if self.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },
@@ -84,7 +84,11 @@ impl Notifications {
         self.notifiers.of(&self.tenant).send(alerts.collect());
     }
 
-    fn precedence_of(&self, alert: &Alert, group: &Group, kept: Kept) -> Precedence {
+    fn precedence_of(&self, alert: &Alert, group: &Group, kept: Kept, sites: &Sites) -> Precedence {
+        // A second centre shares sites with this one. Without sites, no Alertmanager has to be asked before an end is repeated.
+        if alert.resolved_at_ms.is_some() && !sites.division.sites.is_empty() {
+            return Precedence::Yields { delivered_by_predecessor: None };
+        }
         let fired_at = Timestamp(alert.fired_at_ms.unwrap_or(alert.active_at_ms));
         if alert.resolved_at_ms.is_some() || Some(fired_at) > kept.fired_by {
             return Precedence::Overrides;

@@ -42,6 +42,8 @@ pub(crate) struct RuleState {
     /// The class of the rule while its site is late. If the rule waits, the replay evaluates it, and `alerts` are only what is sent and
     /// saved.
     class: Option<Class>,
+    /// When the rule has begun to run without the samples of a site, if no alert is kept for that site.
+    pub(crate) lacks_samples_since: Option<Timestamp>,
     alerts: Alerts,
     knowledge: Knowledge,
     saved: Saved,
@@ -115,6 +117,7 @@ impl RuleState {
             predecessor: None,
             replayed: BTreeSet::new(),
             class: None,
+            lacks_samples_since: None,
             alerts: Alerts::default(),
             knowledge: Knowledge::Complete,
             saved: Saved::unsaved(subgroup),

@@ -104,10 +104,9 @@ async fn alerts_end_after_an_hour_and_results_are_filled_in_as_far_as_the_backlo
     world.alertmanager.take();
     east.set_link(Link::Cut);
     assert_keeps_firing(&world, "east", 58).await;
-    world.sleep(4).await;
-    let ends = ends(&world, &world.alertmanager.take(), "Busy", "east");
-    assert!(ends.last().is_some_and(|seconds| *seconds <= 0), "{ends:?}");
-    world.sleep(20).await;
+    world.sleep(7).await;
+    assert_eq!(world.alertmanager.firing(), ["Busy"], "only that of the other site");
+    world.sleep(17).await;
     east.set_link(Link::Up);
     world.sleep(3).await;
     let recorded = world.at_ticks(&ruler, "last_over_time(double{cluster='east'}[1s])", 86 * 4).await;

@@ -1,10 +1,10 @@
-//! A centre without present samples does not revive the alerts that another centre has resolved.
+//! A centre without present samples does not undo what another centre has told their Alertmanager.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::World;
 use crate::site::{Link, Site};
+use crate::{Running, World};
 
 /// The first alert waits for a late site. The second one is on time, because the silence of the site can start it.
 const RULES: &str = "{alert: Waits, expr: up}, {alert: OnTime, expr: 'rate(requests[1m]) < 5'}";
@@ -69,4 +69,82 @@ async fn a_new_ruler_sends_kept_alerts_that_are_lost_or_have_expired_but_not_res
             assert_eq!(world.alertmanager.firing(), expected, "{cause:?} after {seconds} s, successor {successor}");
         }
     }
+}
+
+/// One of two centres that have the same sites, rules and Alertmanager.
+struct Centre {
+    world: World,
+    sites: [Site; 2],
+    _ruler: Running,
+}
+
+/// Starts two centres. The second ruler starts an interval later, so the two repeat their alerts at different times.
+async fn two_centres(rules: &str) -> [Centre; 2] {
+    let first = World::new();
+    let second = World { alertmanager: first.alertmanager.clone(), ..World::new() };
+    let start = async |world: World| {
+        let sites = ["east", "west"].map(|name| Site::start(&world, name, Link::Up));
+        world.clock.sleep(crate::INTERVAL).await;
+        Centre { _ruler: world.start(rules, Duration::from_secs(3600)), sites, world }
+    };
+    [start(first).await, start(second).await]
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_centre_without_samples_resolves_no_alert_that_the_other_one_finds() {
+    let rules = "{alert: Divided, expr: 'up{cluster=`east`}'}, {alert: Sum, expr: 'sum(up) > 1'}";
+    for cut_sites in [1, 2] {
+        let [healthy, blind] = two_centres(rules).await;
+        let alertmanager = &healthy.world.alertmanager;
+        healthy.world.sleep(3).await;
+        assert_eq!(alertmanager.take_starts(), ["Divided", "Sum"]);
+        blind.sites[..cut_sites].iter().for_each(|site| site.set_link(Link::Cut));
+        // After an hour, the divided rule runs without its samples too.
+        healthy.world.sleep(70).await;
+        blind.sites.iter().for_each(|site| site.set_link(Link::Up));
+        healthy.world.sleep(5).await;
+        assert_eq!(alertmanager.take_starts(), [""; 0], "{cut_sites} sites");
+        assert_eq!(alertmanager.firing(), ["Divided", "Sum"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_alert_about_silence_fires_steadily_although_the_other_centre_has_just_resolved_it() {
+    let rules = "{alert: Absent, expr: 'absent_over_time(up{cluster=`east`}[1m])'}";
+    // The site returns to one centre. It has either been cut off from both, or loses the other centre afterwards.
+    for (is_cut_off_from_both, most_starts) in [(true, 2), (false, 1)] {
+        let [healthy, blind] = two_centres(rules).await;
+        let alertmanager = &healthy.world.alertmanager;
+        healthy.world.sleep(2).await;
+        healthy.sites[0].set_link(Link::Cut);
+        blind.sites[0].set_link(if is_cut_off_from_both { Link::Cut } else { Link::Up });
+        healthy.world.sleep(3).await;
+        assert_eq!(alertmanager.take_starts(), ["Absent"]);
+        healthy.sites[0].set_link(Link::Up);
+        blind.sites[0].set_link(Link::Cut);
+        healthy.world.sleep(4).await;
+        assert!((1..=most_starts).contains(&alertmanager.take_starts().len()));
+        healthy.world.sleep(15).await;
+        assert_eq!(alertmanager.take_starts(), [""; 0]);
+        assert_eq!(alertmanager.firing(), ["Absent"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_single_centre_reports_its_only_site_as_silent_and_lets_alerts_without_samples_expire() {
+    let rules = "{alert: Absent, expr: 'absent_over_time(up[1m])'}, {alert: Sum, expr: 'sum(count_over_time(up[1m]))'}, \
+                 {alert: Brief, expr: 'vector(time()) > 1700000300 < 1700000530'}";
+    let world = World::new();
+    let site = Site::start(&world, "east", Link::Up);
+    let _ruler = world.start(rules, Duration::from_secs(3600));
+    world.sleep(3).await;
+    site.set_link(Link::Cut);
+    world.sleep(3).await;
+    assert_eq!(world.alertmanager.firing(), ["Absent", "Brief", "Sum"]);
+    // An alert that has begun during the outage is resolved at once.
+    world.clock.sleep(Duration::from_secs(200)).await;
+    assert_eq!(world.alertmanager.firing(), ["Absent"]);
+    site.set_link(Link::Up);
+    world.sleep(1).await;
+    assert_eq!(world.alertmanager.firing(), ["Sum"]);
 }

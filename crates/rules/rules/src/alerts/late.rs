@@ -1,6 +1,6 @@
 //! The alerts of a site whose samples are late, and of a site that is evaluated apart from the others.
 
-use model::Labels;
+use model::{Labels, Timestamp};
 
 use super::{Alert, AlertState, Alerts, RESOLVED_RETENTION_MS};
 use crate::group::Rule;
@@ -14,6 +14,13 @@ impl Alerts {
     /// The time that [`Self::keep_those_fired_by`] has set.
     pub fn kept_ms(&self) -> Option<i64> {
         self.kept_ms
+    }
+
+    /// Forgets the alerts that had fired by one time and were resolved at another, so that their end is never sent.
+    pub fn forget_ended(&mut self, fired_by: Timestamp, resolved_at: Timestamp) {
+        self.alerts.retain(|_, alert| {
+            alert.resolved_at_ms != Some(resolved_at.as_ms()) || alert.fired_at_ms > Some(fired_by.as_ms())
+        });
     }
 
     /// Lets the pending alerts begin again.

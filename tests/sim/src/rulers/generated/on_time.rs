@@ -14,6 +14,7 @@ use super::alert_state::{Durations, State};
 use super::memory::{Vector, Written, id_of};
 use super::plan::Sender;
 use super::rule_set::{Class, Rule, RuleSet};
+use super::run::RESEND_DELAY;
 use super::sent::{History, Sent, describe};
 use super::timeline::{Timeline, UNDER_WAY_MS, steps};
 use crate::{Coverage, Event};
@@ -63,8 +64,13 @@ impl OnTime<'_> {
         let mut possible = BTreeSet::from([State::Inactive]);
         // The states of its replay at the last tick, and at all ticks. A new ruler replays it from where its group stands.
         let (mut replay, mut replayed) = (BTreeSet::new(), BTreeSet::new());
+        // Until when Alertmanager may have an alert that has ended without a message, by its `startsAt`.
+        let mut expiring = BTreeMap::new();
         for &tick_ms in self.filled.keys() {
             let start_ms = rule.schedule.start_ms(tick_ms);
+            let unsent_ends =
+                possible.iter().filter_map(|it| it.starts_ms()).filter(|it| self.may_expire(*it, tick_ms));
+            expiring.extend(unsent_ends.map(|since_ms| (since_ms, start_ms + self.validity_ms())));
             let conditions = self.conditions(id, tick_ms, searches);
             let mut next: BTreeSet<_> =
                 possible.iter().flat_map(|it| self.next(*it, id, tick_ms, &conditions)).collect();
@@ -94,7 +100,9 @@ impl OnTime<'_> {
                 continue;
             }
             let found = sent.at(start_ms + UNDER_WAY_MS);
-            possible = next.iter().copied().filter(|state| state.starts_ms() == found).collect();
+            let is_expiring = found.and_then(|it| expiring.get(&it)).is_some_and(|until_ms| start_ms < *until_ms);
+            let agrees = |state: &State| state.starts_ms() == found || state.starts_ms().is_none() && is_expiring;
+            possible = next.iter().copied().filter(agrees).collect();
             ensure!(!possible.is_empty(), "is {} after the tick {tick_ms}, instead of {next:?}", describe(found));
             if possible == next && found != sent.at(start_ms - 1) && timeline.is_known_late(rule, start_ms) {
                 let is_silence = rule.class == Class::Silence;
@@ -108,10 +116,23 @@ impl OnTime<'_> {
         Ok(())
     }
 
+    /// Whether rulers send no end for an alert that ends at a tick: it is undivided, and has fired before its site became late.
+    fn may_expire(&self, fired_ms: i64, tick_ms: i64) -> bool {
+        self.rule.is_undivided && self.timeline.late.iter().any(|it| self.kept(fired_ms, tick_ms, it) != Kept::No)
+    }
+
+    /// For how long after an evaluation a firing alert is valid.
+    fn validity_ms(&self) -> i64 {
+        4 * self.rule.schedule.interval_ms.max(RESEND_DELAY.as_millis() as i64)
+    }
+
     /// The states that may follow one.
     fn next(&self, state: State, id: &str, tick_ms: i64, conditions: &BTreeSet<bool>) -> Vec<State> {
         let mut next = self.advance(state, tick_ms, conditions);
         let State::Firing { since_ms, missing_since_ms } = state else { return next };
+        if self.rule.is_undivided || !self.rule.expression.senders.contains(&Sender::Ring) {
+            return next;
+        }
         let kept = self.timeline.late.iter().map(|period| self.kept(since_ms, tick_ms, period)).max();
         match kept.unwrap_or(Kept::No) {
             Kept::No => return next,
@@ -136,9 +157,7 @@ impl OnTime<'_> {
         let Self { rule, timeline, .. } = *self;
         let start_ms = rule.schedule.start_ms(tick_ms);
         let known_ms = steps(period.clone()).find(|time_ms| timeline.is_known_late(rule, *time_ms));
-        let can_be_kept = rule.expression.senders.contains(&Sender::Ring) && !rule.is_undivided;
-        let is_in_period = (period.start..timeline.replayed_ms(rule, period)).contains(&start_ms);
-        if !can_be_kept || !is_in_period {
+        if !(period.start..timeline.replayed_ms(rule, period)).contains(&start_ms) {
             return Kept::No;
         }
         if fired_ms > timeline.kept_until_ms(rule, period).unwrap_or(period.end) {

@@ -30,7 +30,7 @@ const BYTES_PER_SECOND: u64 = 1_000_000;
 /// How long a ring may take to connect again. That fails while its link is slower than its scrapes.
 const CONNECT_MS: i64 = 4_000;
 /// Short, so that an alert that is not sent again expires within an outage.
-const RESEND_DELAY: Duration = Duration::from_secs(5);
+pub(super) const RESEND_DELAY: Duration = Duration::from_secs(5);
 /// How long a ruler that hands over runs beside its successor, and how long it may then take.
 const HAND_OVER: Duration = Duration::from_secs(2);
 

@@ -80,6 +80,10 @@ impl RuleState {
         tick: Tick,
         services: &Services,
     ) -> Result<(), Failure> {
+        if let Some(since) = self.lacks_samples_since {
+            // Such an alert may have ended only for lack of samples. It expires in Alertmanager, unless a second centre still sends it.
+            self.alerts.forget_ended(since, tick.planned());
+        }
         let kept = self.kept(self.alerts.kept_ms().map(Timestamp), services);
         let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
         let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
