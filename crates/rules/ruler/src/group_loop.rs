@@ -38,7 +38,7 @@ use stdx::Instant;
 use tokio::sync::watch;
 
 use self::evaluation::evaluate;
-use self::predecessor::{FirstTick, Replays};
+use self::predecessor::{FirstTick, LeftBehind, Replays};
 use self::restore::Continuity;
 use self::site_state::Action;
 use self::subgroups::Subgroups;
@@ -266,8 +266,8 @@ impl GroupLoop {
         let Subgroups { plan, states, .. } = &mut state.subgroups;
         let mut actions = BTreeMap::new();
         for (subgroup, subgroup_state) in states.iter_mut().filter(|(subgroup, _)| chosen.contains(subgroup)) {
-            let action =
-                subgroup_state.begin_tick(subgroup, plan, order, tick, unfinished.get(subgroup).copied(), services);
+            let unfinished_from = unfinished.get(subgroup).and_then(|it| it.unfinished_from);
+            let action = subgroup_state.begin_tick(subgroup, plan, order, tick, unfinished_from, services);
             if tick.may_be_repeated {
                 subgroup_state.repeat_tick(plan, tick, finished.contains(subgroup));
             }
@@ -276,7 +276,7 @@ impl GroupLoop {
         let incomplete = evaluate(&mut state.subgroups, chosen, order, tick, services).await;
         self.show(order, &state.subgroups, started, started_ms);
         if !services.max_catch_up.is_zero() {
-            self.ask_catch_up(order, state, &actions, tick).await;
+            self.ask_catch_up(order, state, &actions, &unfinished, tick).await;
         }
         Continuity { plan: &state.subgroups.plan, order, tick, services }.save(&mut state.subgroups.states).await;
         actions.retain(|subgroup, action| action.has_whole_input() && !incomplete.contains(subgroup));
@@ -332,13 +332,19 @@ impl GroupLoop {
         order: &Order,
         state: &mut State<'_>,
         actions: &BTreeMap<Subgroup, Action>,
+        unfinished: &BTreeMap<Subgroup, LeftBehind>,
         tick: Tick,
     ) {
         let services = &self.services;
+        unfinished.keys().for_each(|subgroup| state.progress.note_left_behind(subgroup));
         let late_since =
             actions.iter().filter_map(|(subgroup, action)| Some((subgroup.clone(), action.missing_since()?)));
         if let Err(error) = state.progress.prepare_replay(&order.group, &late_since.collect(), tick, services).await {
             tracing::debug!(%error, "can't tell whether a group is new, so its whole gap is filled");
+        }
+        // Meta may know only the end of that outage. Each later request includes this one.
+        for (subgroup, left_behind) in unfinished {
+            state.requests.add(subgroup, Wanted::gap_of_site(left_behind.missing_since, tick.planned(), services));
         }
         for (subgroup, action) in actions {
             let subgroup_state = &state.subgroups.states[subgroup];

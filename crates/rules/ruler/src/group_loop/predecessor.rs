@@ -1,6 +1,8 @@
 //! What a former ruler has finished and left unfinished, as the stored progress shows it.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use model::Timestamp;
 use rules::Group;
@@ -10,23 +12,34 @@ use crate::groups::division::Subgroup;
 use crate::groups::order::Order;
 use crate::groups::schedule::{Schedule, Tick};
 use crate::services::Services;
-use crate::state::progress::{Gap, find_gaps, was_any_evaluated};
+use crate::state::progress::{Gap, find_gaps, last_tick_beside_sites, last_ticks};
 use crate::time::{LATE_AFTER, just_after};
+
+/// How long the first tick of a subgroup waits for the beginning of a long gap, which may be in the bucket.
+const SEARCH_LIMIT: Duration = Duration::from_secs(10);
+
+/// The ticks that a late site has missed, and that its former owner has not replayed.
+#[derive(Clone, Copy)]
+pub(crate) struct LeftBehind {
+    /// The oldest of these ticks.
+    pub(crate) missing_since: Timestamp,
+    /// The first tick of the gap that reaches the present; `None` if the rules of the site have gone on after their gap.
+    pub(crate) unfinished_from: Option<Timestamp>,
+}
 
 /// The subgroups of which it is known whether their replay was unfinished. Meta does not know of their outage if it has restarted, too.
 #[derive(Default)]
 pub(crate) struct Replays(BTreeSet<Subgroup>);
 
 impl Replays {
-    /// Finds the chosen subgroups that are new to this ruler and whose replay has not reached the present, each with its first missing
-    /// tick.
+    /// Finds the chosen subgroups that are new to this ruler and whose replay is unfinished.
     pub(crate) async fn unfinished(
         &mut self,
         order: &Order,
         chosen: &BTreeSet<Subgroup>,
         tick: Tick,
         services: &Services,
-    ) -> BTreeMap<Subgroup, Timestamp> {
+    ) -> BTreeMap<Subgroup, LeftBehind> {
         let group = &order.group;
         self.0.retain(|subgroup| order.subgroups.contains(subgroup));
         let new = able_to_wait(chosen.difference(&self.0), group, services);
@@ -34,7 +47,7 @@ impl Replays {
             return BTreeMap::new();
         }
         let finding = Box::pin(find_left_behind(group, &new, tick, services));
-        let Some(Ok(found)) = services.clock.timeout(group.interval / 2, finding).await else {
+        let Some(Ok(found)) = services.clock.timeout(group.interval / 2 + SEARCH_LIMIT, finding).await else {
             tracing::debug!(group = group.name, "storage does not tell yet whether a replay is unfinished");
             return BTreeMap::new();
         };
@@ -122,27 +135,68 @@ fn able_to_wait<'a>(
     subgroups.filter(|subgroup| is_on && sites.has_ring(group, subgroup)).cloned().collect()
 }
 
-/// The subgroups among `subgroups` that lack the ticks before this one although other rules were evaluated then, each with its first
-/// missing tick.
+/// The subgroups among `subgroups` that lack ticks although their group has gone on without them.
 async fn find_left_behind(
     group: &Group,
     subgroups: &[Subgroup],
     tick: Tick,
     services: &Services,
-) -> Result<BTreeMap<Subgroup, Timestamp>, Failure> {
+) -> Result<BTreeMap<Subgroup, LeftBehind>, Failure> {
     let (planned, interval) = (tick.planned(), tick.interval);
     let since = planned.saturating_sub(services.max_catch_up).max(Timestamp(0));
     let ranges = subgroups.iter().map(|subgroup| (subgroup.clone(), since..planned)).collect();
-    // A subgroup without any tick is new. Others are compared with a time that is certainly before the start of this ruler.
-    let beginnings = since.saturating_add(interval)..planned.saturating_sub(3 * interval + LATE_AFTER);
-    let is_open = |gap: &&Gap| gap.last.saturating_add(interval) >= planned && beginnings.contains(&gap.first);
-    let gaps = find_gaps(group, &ranges, services).await?.into_iter();
-    let mut behind: BTreeMap<Subgroup, Timestamp> =
-        gaps.filter_map(|(subgroup, gaps)| Some((subgroup, gaps.last().filter(is_open)?.first))).collect();
-    for first in behind.values().copied().collect::<BTreeSet<Timestamp>>() {
-        if !was_any_evaluated(first.saturating_add(2 * interval), interval, &services.storage).await? {
-            behind.retain(|_, first_missing| *first_missing != first);
+    let mut gaps = find_gaps(group, &ranges, services).await?;
+    extend_backward(&mut gaps, since, group, services).await?;
+    // Later ticks of the group may be those of this ruler.
+    let before_start = planned.saturating_sub(interval + LATE_AFTER);
+    let is_open = |gap: &Gap| gap.last.saturating_add(interval) >= planned;
+    let mut last_ticks_of_group = BTreeMap::new();
+    let mut behind = BTreeMap::new();
+    for (subgroup, gaps) in gaps {
+        // The usual catch-up finds the other gaps.
+        for gap in gaps.into_iter().filter(|gap| gap.first < since || is_open(gap)) {
+            let (start, end) = (gap.first.saturating_add(interval), gap.last.min(before_start));
+            if start.saturating_add(interval) >= end {
+                continue;
+            }
+            if let Entry::Vacant(unknown) = last_ticks_of_group.entry(end) {
+                unknown.insert(last_tick_beside_sites(group, end, &services.storage).await?);
+            }
+            if last_ticks_of_group[&end] > Some(start) {
+                let oldest = LeftBehind { missing_since: gap.first, unfinished_from: None };
+                behind.entry(subgroup.clone()).or_insert(oldest).unfinished_from = is_open(&gap).then_some(gap.first);
+            }
         }
     }
     Ok(behind)
+}
+
+/// Finds the real beginning of the gaps that begin with the period in which they were searched. A subgroup without an earlier tick is
+/// new, and loses that gap.
+async fn extend_backward(
+    gaps: &mut BTreeMap<Subgroup, Vec<Gap>>,
+    since: Timestamp,
+    group: &Group,
+    services: &Services,
+) -> Result<(), Failure> {
+    let schedule = Schedule::for_group(group);
+    let is_cut = |gaps: &[Gap]| gaps.first().is_some_and(|gap| gap.first < since.saturating_add(schedule.interval));
+    let cut: Vec<Subgroup> = gaps.iter().filter(|(_, gaps)| is_cut(gaps)).map(|(it, _)| it.clone()).collect();
+    let last = services.clock.timeout(SEARCH_LIMIT, last_ticks(group, &cut, since, &services.storage)).await;
+    // Another attempt would delay the next tick too.
+    let last = last.transpose()?.unwrap_or_else(|| {
+        tracing::warn!(
+            file = group.file,
+            group = group.name,
+            "storage has not told within {SEARCH_LIMIT:?} since when sites lack evaluations, so older ones may stay missing"
+        );
+        BTreeMap::new()
+    });
+    for (subgroup, gaps) in gaps.iter_mut().filter(|(_, gaps)| is_cut(gaps)) {
+        match last.get(subgroup) {
+            Some(last) => gaps[0].first = schedule.after(*last),
+            None => _ = gaps.remove(0),
+        }
+    }
+    Ok(())
 }

@@ -22,6 +22,7 @@ use crate::metrics::group_label;
 use crate::output::results::{ResultTarget, ResultWriter};
 use crate::reading::storage::Storage;
 use crate::services::Services;
+use crate::sites::LONGEST_BACKLOG;
 use crate::time::{between, just_before, milliseconds, wall_time};
 
 /// The metric of finished evaluations, and its label for the site.
@@ -71,6 +72,11 @@ impl Progress {
     /// Forgets the subgroups that other rulers evaluate.
     pub(crate) fn keep(&mut self, subgroups: &BTreeSet<Subgroup>) {
         self.histories.retain(|subgroup, _| subgroups.contains(subgroup));
+    }
+
+    /// Notes that a subgroup is not new, however long ago its last evaluation was.
+    pub(crate) fn note_left_behind(&mut self, subgroup: &Subgroup) {
+        self.histories.insert(subgroup.clone(), History::MayHaveGaps);
     }
 
     /// Notes that evaluations of some subgroups before the next one may be missing.
@@ -274,10 +280,53 @@ async fn was_rest_evaluated(group: &Group, time: Timestamp, storage: &Storage) -
     Ok(!storage.queries(Consistency::Strong).evaluate(&query, time.as_ms(), None).await?.is_empty())
 }
 
-/// Whether the rest of any group had an evaluation in a range before a time.
-pub(crate) async fn was_any_evaluated(time: Timestamp, range: Duration, storage: &Storage) -> Result<bool, Failure> {
-    let query = format!("count(last_over_time({EVALUATED}{{{SITE}=''}}[{}ms]))", range.as_millis());
-    Ok(!storage.queries(Consistency::Strong).evaluate(&query, time.as_ms(), None).await?.is_empty())
+/// The last finished tick of each of some subgroups before a time, as far back as shards take a backlog.
+pub(crate) async fn last_ticks(
+    group: &Group,
+    subgroups: &[Subgroup],
+    before: Timestamp,
+    storage: &Storage,
+) -> Result<BTreeMap<Subgroup, Timestamp>, Failure> {
+    newest_samples(|wanted| selector(&group.file, &group.name, wanted), subgroups, before, group.interval, storage)
+        .await
+}
+
+/// The last finished tick before a time that shows that rulers were running, even if the sites of a group were late: one of the
+/// group's rest. The group of a ring has no such subgroup, so the rest of any group counts for it.
+pub(crate) async fn last_tick_beside_sites(
+    group: &Group,
+    before: Timestamp,
+    storage: &Storage,
+) -> Result<Option<Timestamp>, Failure> {
+    let of_rests = |wanted: &[Subgroup]| match group.scope.is_empty() {
+        true => selector(&group.file, &group.name, wanted),
+        false => format!("{EVALUATED}{{{SITE}=''}}"),
+    };
+    Ok(newest_samples(of_rests, &[Subgroup::Rest], before, group.interval, storage).await?.remove(&Subgroup::Rest))
+}
+
+/// Searches backward in growing ranges, so that older samples are read only for the subgroups without newer ones.
+async fn newest_samples(
+    selector_of: impl Fn(&[Subgroup]) -> String,
+    subgroups: &[Subgroup],
+    before: Timestamp,
+    interval: Duration,
+    storage: &Storage,
+) -> Result<BTreeMap<Subgroup, Timestamp>, Failure> {
+    let queries = storage.queries(Consistency::Strong);
+    let (mut newest, mut wanted) = (BTreeMap::new(), subgroups.to_vec());
+    let mut range = interval;
+    while !wanted.is_empty() {
+        range = range.saturating_mul(8).min(LONGEST_BACKLOG);
+        let selector = format!("{}[{}ms]", selector_of(&wanted), range.as_millis());
+        for series in queries.matrix(&selector, just_before(before).as_ms()).await?.iter() {
+            let Some((time_ms, _)) = series.floats.last() else { continue };
+            let known = newest.entry(subgroup_of(&series.labels)).or_insert(Timestamp::MIN);
+            *known = Timestamp(*time_ms).max(*known);
+        }
+        wanted.retain(|subgroup| range < LONGEST_BACKLOG && !newest.contains_key(subgroup));
+    }
+    Ok(newest)
 }
 
 /// When a renamed group was last evaluated under its former name, if ticks were missed since.

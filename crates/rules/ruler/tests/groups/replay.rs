@@ -244,3 +244,56 @@ async fn the_hours_in_which_a_site_was_switched_off_are_not_replayed() {
     assert_eq!(count("RULE_GROUP_EVALUATED{site='east'}", 140, 250).await, None);
     assert_eq!(count("RULE_GROUP_EVALUATED{site='west'}", 140, 250).await, Some(280.0));
 }
+
+/// When the centre is killed after a long outage of a site.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Killed {
+    WhileTheBacklogArrives,
+    DuringTheReplay,
+    /// The replay has taken more than ten minutes, so it goes on beside the present ticks.
+    AfterTheRulesHaveResumed,
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_backlog_beyond_the_usual_catch_up_is_replayed_whenever_the_centre_is_killed() {
+    const GROUPS: &str = "{name: a, interval: 1m, rules: [{record: copy, expr: age}]}, \
+                          {name: b, interval: 1m, rules: [{record: reader, expr: copy}]}";
+    for killed in [Killed::WhileTheBacklogArrives, Killed::DuringTheReplay, Killed::AfterTheRulesHaveResumed] {
+        let world = World::new();
+        let (east, ruler) = cut(&world, GROUPS).await;
+        world.sleep(130).await;
+        east.set_link(if killed == Killed::WhileTheBacklogArrives { Link::Behind(600) } else { Link::Up });
+        world.clock.sleep(Duration::from_secs(2)).await;
+        world.storage.set_write_time(Duration::from_secs(8));
+        let seconds = if killed == Killed::AfterTheRulesHaveResumed { 780 } else { 20 };
+        world.clock.sleep(Duration::from_secs(seconds)).await;
+        // The fake meta remembers no outage, like one that has restarted.
+        ruler.kill().await;
+        world.storage.set_write_time(Duration::ZERO);
+        let ticks = async |metric: &str| {
+            world.at(&format!("count_over_time({metric}{{cluster='east'}}[130m])"), (START + 135 * 60) * 1000).await
+        };
+        assert!(ticks("reader").await < Some(60.0), "{killed:?}");
+        world.sleep(1).await;
+        let ruler = world.start("", HOUR);
+        ruler.load(GROUPS);
+        world.sleep(2).await;
+        east.set_link(Link::Up);
+        world.sleep(3).await;
+        assert_eq!([ticks("copy").await, ticks("reader").await], [Some(130.0); 2], "{killed:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_site_gets_only_the_usual_catch_up_for_the_time_in_which_its_group_was_not_evaluated() {
+    const GROUP: &str = "{name: g, interval: 1m, rules: [{record: copy, expr: age}]}";
+    let world = World::new();
+    let (east, ruler) = cut(&world, GROUP).await;
+    east.set_link(Link::Up);
+    ruler.load("{name: other, interval: 1m, rules: [{record: other, expr: age}]}");
+    world.sleep(130).await;
+    ruler.load(GROUP);
+    world.sleep(3).await;
+    let ticks = world.at("count_over_time(copy{cluster='east'}[2h])", world.clock.wall_ms()).await.unwrap();
+    assert!((61.0..=64.0).contains(&ticks), "{ticks}");
+}
