@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use crate::reading::query_log::QueryLog;
 use crate::reading::storage::SeriesOf;
 use crate::waits::import_wait::ImportProgress;
+use crate::waits::receivers::ReceiversMissing;
 
 /// Returns the engine for a tenant. It is called once while the tenant has rules.
 pub type EngineOf = Box<dyn Fn(&TenantId) -> Engine + Send + Sync>;
@@ -91,6 +92,8 @@ pub struct Environment {
     pub storage: SeriesOf,
     /// The import into its own tenant for which rules wait, if this process runs one.
     pub import: ImportProgress,
+    /// Tells whether pushing sites are late because no receiver runs.
+    pub receivers_missing: ReceiversMissing,
     /// Send alerts.
     pub notifiers: Notifiers,
     /// The clock.

@@ -20,6 +20,7 @@
 
 mod ending;
 mod evaluation;
+mod held;
 mod predecessor;
 mod restore;
 mod site_state;

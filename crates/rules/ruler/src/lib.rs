@@ -21,7 +21,7 @@ mod time; // arithmetic with timestamps
 
 // What a ruler knows about its surroundings.
 mod sites; // the sites of a tenant, and which of them are late
-mod waits; // outages, backlogs, imports and permits
+mod waits; // outages, backlogs, receivers, imports and permits
 
 // Input and output.
 mod output; // stores results, and sends and saves alerts
@@ -64,3 +64,4 @@ pub use sources::store::{
 };
 pub use status::{GroupStatus, Health, RuleStatus, SitesStatus};
 pub use waits::import_wait::ImportProgress;
+pub use waits::receivers::ReceiversMissing;

@@ -1,4 +1,4 @@
-//! Notices that storage is unavailable, and notifies Alertmanagers about it.
+//! Notices that storage is unavailable, and notifies Alertmanagers about it, and about the rules that wait for the receivers.
 //!
 //! No rule can alert about that, because none can be evaluated. So this alert needs no storage.
 
@@ -6,25 +6,37 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::Labels;
-use rules::ALERTNAME;
+use model::{Labels, Timestamp};
+use rules::{ALERTNAME, Alerts};
 use series::Consistency;
 
 use crate::failure::Failure;
 use crate::services::Services;
+use crate::time::wall_time;
 
 /// An alert that a ruler sends without a rule.
 #[derive(Clone, Copy)]
 struct BuiltIn {
     name: &'static str,
     summary: &'static str,
+    /// What is wrong with the ruler, as the predicate of a sentence.
+    problem: &'static str,
 }
 
-const NOT_EVALUATED: BuiltIn =
-    BuiltIn { name: "RingwoodRulesNotEvaluated", summary: "Recording and alerting rules are not evaluated." };
+const NOT_EVALUATED: BuiltIn = BuiltIn {
+    name: "RingwoodRulesNotEvaluated",
+    summary: "Recording and alerting rules are not evaluated.",
+    problem: "can't read the storage",
+};
+/// The rules that would report the silence of the pushing sites may be among those that wait.
+const WITHOUT_RECEIVERS: BuiltIn =
+    BuiltIn { problem: "does not evaluate the rules that combine pushing sites", ..NOT_EVALUATED };
 /// The rule with this name can't be evaluated while it is true for a shard with samples.
-const WITHOUT_LEADER: BuiltIn =
-    BuiltIn { name: "RingwoodShardWithoutLeader", summary: "A shard has running replicas, but no leader." };
+const WITHOUT_LEADER: BuiltIn = BuiltIn {
+    name: "RingwoodShardWithoutLeader",
+    summary: "A shard has running replicas, but no leader.",
+    ..NOT_EVALUATED
+};
 /// What is asked to find out if storage can be read. Every shard has to answer.
 const PROBE: &str = "count(up)";
 /// The timeout of an attempt.
@@ -39,7 +51,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Checks storage after each failure. Never returns.
 pub(crate) async fn watch(services: Arc<Services>) {
     let outage = &services.storage.outage;
-    tokio::join!(outage.backlog.follow(|| outage.suspect()), check_storage(&services));
+    tokio::join!(
+        outage.backlog.follow(|| outage.suspect()),
+        check_storage(&services),
+        report_missing_receivers(&services)
+    );
 }
 
 async fn check_storage(services: &Services) {
@@ -69,10 +85,7 @@ async fn last_until_over(services: &Services, mut cause: Failure) {
         // A short outage, such as an election, is made up for, and needs no attention.
         if clock.now().duration_since(*sent.get_or_insert(began)) >= services.notifications.resend_delay {
             sent = Some(clock.now());
-            // It is sent again only between two attempts.
-            let valid = services.notifications.resend_delay.saturating_mul(4).max(2 * (PROBE_LIMIT + PAUSE));
-            let valid = i64::try_from(valid.as_millis()).unwrap_or(i64::MAX);
-            let ends_at_ms = clock.wall_ms().saturating_add(valid);
+            let ends_at_ms = valid_until(services).as_ms();
             alerts.iter().for_each(|alert| send(services, *alert, &cause, began_ms, ends_at_ms));
             if alerts.len() == 1 && has_only_stale_reads(services).await {
                 alerts.push(WITHOUT_LEADER);
@@ -90,6 +103,33 @@ async fn last_until_over(services: &Services, mut cause: Failure) {
     if sent.is_some_and(|sent| sent > began) {
         alerts.into_iter().for_each(|alert| send(services, alert, &cause, began_ms, clock.wall_ms()));
     }
+}
+
+/// Sends the alert while rules wait and no receiver runs, and then sends it as resolved.
+async fn report_missing_receivers(services: &Services) {
+    let Services { clock, receivers, sites, notifications, .. } = services;
+    let cause = Failure::temporary("no receiver runs");
+    loop {
+        receivers.has_held_rule.notified().await;
+        let (began, began_ms) = (clock.now(), clock.wall_ms());
+        let mut sent = None;
+        while receivers.lacks_receivers(&sites.now()).await {
+            if clock.now().duration_since(sent.unwrap_or(began)) >= notifications.resend_delay {
+                sent = Some(clock.now());
+                send(services, WITHOUT_RECEIVERS, &cause, began_ms, valid_until(services).as_ms());
+            }
+            clock.sleep(PAUSE).await;
+        }
+        if sent.is_some() {
+            send(services, WITHOUT_RECEIVERS, &cause, began_ms, clock.wall_ms());
+        }
+    }
+}
+
+/// The end of a firing alert that is sent now. It is sent again only between two attempts to read the storage.
+fn valid_until(services: &Services) -> Timestamp {
+    let valid = services.notifications.resend_delay.saturating_mul(Alerts::VALID_DELAYS);
+    wall_time(&services.clock).saturating_add(valid.max(2 * (PROBE_LIMIT + PAUSE)))
 }
 
 /// The sites that can't be read, if all others can.
@@ -118,12 +158,13 @@ async fn probe(services: &Services, consistency: Consistency) -> Result<(), Fail
     }
 }
 
-fn send(services: &Services, BuiltIn { name, summary }: BuiltIn, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
+fn send(services: &Services, alert: BuiltIn, cause: &Failure, starts_at_ms: i64, ends_at_ms: i64) {
+    let BuiltIn { name, summary, problem } = alert;
     // The common Alertmanagers get one such alert, and not one for each tenant.
     let Some(notifier) = services.notifications.notifiers.own(&services.storage.tenant) else { return };
     let labels = Labels::from_pairs([(ALERTNAME, name), ("severity", "critical")]);
     let description = format!(
-        "The ruler {} can't read the storage: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
+        "The ruler {} {problem}: {cause}. Alerts that fired before are still sent, but new ones are not noticed.",
         services.writer.name
     );
     let external_url = services.notifications.context.lock().external_url.clone();

@@ -21,6 +21,7 @@ use crate::waits::backlog::BacklogWait;
 use crate::waits::import_wait::{ImportProgress, ImportWait};
 use crate::waits::outage::Outage;
 use crate::waits::permits::{Permits, TenantPermits};
+use crate::waits::receivers::{ReceiverWait, Receivers};
 
 /// The services of a tenant. Code that needs only one of them takes that one.
 pub(crate) struct Services {
@@ -31,6 +32,7 @@ pub(crate) struct Services {
     pub(crate) notifications: Notifications,
     pub(crate) alert_store: AlertStore,
     pub(crate) import: ImportWait,
+    pub(crate) receivers: ReceiverWait,
     pub(crate) sites: Arc<KnownSites>,
     pub(crate) permits: TenantPermits,
     pub(crate) metrics: Metrics,
@@ -49,6 +51,7 @@ pub(crate) struct Common {
     permits: Arc<Semaphore>,
     /// For times that have passed, of all tenants.
     late_permits: Arc<Semaphore>,
+    receivers: Arc<Receivers>,
 }
 
 impl Common {
@@ -58,6 +61,7 @@ impl Common {
             results: series::Budget::new(environment.result_memory.bytes()),
             permits: Arc::new(Semaphore::new(config.max_total_concurrency.clamp(1, Semaphore::MAX_PERMITS))),
             late_permits: Arc::new(Semaphore::new(config.late_concurrency())),
+            receivers: Arc::new(Receivers::new(environment.receivers_missing.clone(), environment.clock.clone())),
             config,
             environment,
         }
@@ -83,6 +87,7 @@ impl Common {
                 if is_own { environment.import.clone() } else { ImportProgress::default() },
                 storage.lookback(),
             ),
+            receivers: ReceiverWait::new(self.receivers.clone()),
             notifications: Notifications {
                 tenant: tenant.clone(),
                 has_other_tenants: config.has_other_tenants,

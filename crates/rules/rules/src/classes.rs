@@ -220,6 +220,11 @@ impl SiteRules {
         found
     }
 
+    /// For each rule of a group, the selectors of the series that senders deliver for it, also through recordings.
+    pub fn selectors_of(&self, group: &Group) -> Vec<Vec<Vec<Matcher>>> {
+        self.members(group).map(|id| self.graph.sources(id)).collect()
+    }
+
     /// The reason for the class of each rule of the graph: see [`Self::classes`].
     fn find_reasons(&self, senders: &Senders, is_late: &dyn Fn(&Labels) -> bool) -> Vec<Reason> {
         let mut reasons: Vec<Reason> = self.graph.ids().map(|id| self.own_reason(id, senders, is_late)).collect();

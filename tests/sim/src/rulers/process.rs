@@ -107,6 +107,8 @@ pub(crate) fn start(
             None => querier.storage(tenant, consistency),
         }),
         import: ruler::ImportProgress::default(),
+        // No run stops its receiver.
+        receivers_missing: Arc::new(|| std::future::ready(false).boxed()),
         notifiers: Notifiers::new(notifier, config.tenant.clone()),
         clock: clock.clone(),
         registry,

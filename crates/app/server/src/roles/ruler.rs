@@ -6,6 +6,7 @@
 mod default_rules;
 mod earlier_alerts;
 mod in_meta;
+mod receivers;
 pub(super) mod ring_rules;
 mod silences;
 mod storage;
@@ -122,6 +123,7 @@ impl RulerRole {
             settings: services.tenants.clone(),
             storage: storage::of_rules(services.querier().clone(), process.refusal_of_samples.subscribe()),
             import: process.import.clone(),
+            receivers_missing: receivers::missing(client),
             notifiers: notifiers.clone(),
             clock: clock.clone(),
             registry: registry.clone(),

@@ -9,6 +9,7 @@ use series::Consistency;
 use telemetry::Span;
 use tokio::sync::Semaphore;
 
+use super::held::held_rules;
 use super::subgroups::Subgroups;
 use crate::failure::Failure;
 use crate::groups::division::Subgroup;
@@ -59,8 +60,9 @@ pub(crate) async fn evaluate(
     let bounded = queries_of(Consistency::Bounded, plan.metrics.clone());
     // Only a few rules of a group queue for the tenant's permits, so that a small group does not wait for all of a large one.
     let places = Semaphore::new(services.permits.present.count);
+    let held = if chosen.contains(&Subgroup::Rest) { held_rules(order, services).await } else { BTreeMap::new() };
     // For each rule, the subgroups for which storage was unavailable.
-    let mut incomplete = vec![Vec::new(); group.rules.len()];
+    let mut incomplete = vec![Vec::<Subgroup>::new(); group.rules.len()];
     for (number, members) in plan.stages.iter().enumerate() {
         // The next stage waits for these results.
         let is_last = number + 1 == plan.stages.len();
@@ -78,7 +80,9 @@ pub(crate) async fn evaluate(
             let rule = &group.rules[at];
             let span = Span::root("rule", None).with("name", &rule.name).with("group", &group.name);
             // A failure holds up only the rules that depend on it: a rule over a month fails without the bucket, and others need none.
-            let blocked = plan.prerequisites[at].iter().flat_map(|earlier| &incomplete[*earlier]).cloned().collect();
+            let mut blocked =
+                blocked_by(plan.prerequisites[at].iter().flat_map(|earlier| &incomplete[*earlier]), services);
+            blocked.extend(held.get(&at).map(|failure| (Subgroup::Rest, failure.clone())));
             span.with("tenant", &services.storage.tenant).run(column.evaluate(rule, stage, queries, blocked))
         });
         let failed = join_all(work.collect::<Vec<_>>()).await;
@@ -89,15 +93,24 @@ pub(crate) async fn evaluate(
     incomplete.into_iter().flatten().collect()
 }
 
+/// The failures of a rule in the subgroups in which storage was unavailable to one of its prerequisites. The rule would store results
+/// that are based on those of the previous tick.
+fn blocked_by<'a>(subgroups: impl Iterator<Item = &'a Subgroup>, services: &Services) -> BTreeMap<Subgroup, Failure> {
+    let outage = &services.storage.outage;
+    // The queries of the other subgroups fail with the cause of the outage.
+    let readable = subgroups.filter(|subgroup| outage.cause().is_none() || outage.spares(subgroup.site()));
+    let failure = || Failure::temporary("storage was unavailable for an earlier rule of the group");
+    readable.map(|subgroup| (subgroup.clone(), failure())).collect()
+}
+
 impl Column<'_> {
-    /// Returns the subgroups for which storage was unavailable. For the `blocked` subgroups, it was unavailable to a prerequisite of the
-    /// rule.
+    /// Returns the subgroups for which storage was unavailable. The rule fails for the `blocked` subgroups without a query.
     async fn evaluate(
         &mut self,
         rule: &Rule,
         stage: Stage<'_>,
         queries: &SetQueries,
-        blocked: BTreeSet<Subgroup>,
+        blocked: BTreeMap<Subgroup, Failure>,
     ) -> Vec<Subgroup> {
         let Stage { order, tick, services, places } = stage;
         if services.import.holds_back(rule, &order.group, tick) {
@@ -105,22 +118,15 @@ impl Column<'_> {
             return Vec::new();
         }
         let started = services.clock.now();
-        let asking = self.states.iter().filter(|state| state.needs_result(tick));
-        // These would store results that are based on those of the previous tick.
-        let is_skipped = |subgroup: &Subgroup| {
-            blocked.contains(subgroup)
-                && (services.storage.outage.cause().is_none() || services.storage.outage.spares(subgroup.site()))
-        };
-        let (skipped, asking): (Vec<Subgroup>, Vec<Subgroup>) =
-            asking.map(|state| state.subgroup().clone()).partition(is_skipped);
+        let asking = self.states.iter().filter(|state| state.needs_result(tick)).map(|state| state.subgroup());
+        let asking: Vec<Subgroup> = asking.filter(|subgroup| !blocked.contains_key(subgroup)).cloned().collect();
         let mut found = BTreeMap::new();
         if asking.len() > 1 {
             let _place = places.acquire().await.expect("the semaphore is never closed");
             let _permit = services.permits.present.acquire().await;
             found = self.sizing.evaluate(queries, rule, &order.group, tick.at, &asking).await;
         }
-        let failure = Failure::temporary("storage was unavailable for an earlier rule of the group");
-        found.extend(skipped.into_iter().map(|subgroup| (subgroup, Err(failure.clone()))));
+        found.extend(blocked.into_iter().map(|(subgroup, failure)| (subgroup, Err(failure))));
         let work = self.states.iter_mut().map(|state| {
             let input = Input { queries, found: found.remove(state.subgroup()) };
             state.evaluate(rule, Turn { order, tick, started, places }, services, input)

@@ -29,6 +29,7 @@ mod wait;
 mod writers;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bucket::{Bucket, BucketConfig};
@@ -76,6 +77,8 @@ struct World {
     alertmanager: Arc<FakeAlertmanager>,
     scrapers: Tasks,
     import: ruler::ImportProgress,
+    /// Whether meta reports that no receiver runs.
+    lacks_receivers: Arc<AtomicBool>,
     /// The settings of the rulers that start next.
     site_label: &'static str,
     late_site_limit: Duration,
@@ -105,6 +108,7 @@ impl World {
             storage: FakeStorage::new(),
             scrapers: Tasks::new(),
             import: ruler::ImportProgress::default(),
+            lacks_receivers: Arc::default(),
             site_label: "cluster",
             late_site_limit: Duration::from_secs(3600),
         }
@@ -155,6 +159,7 @@ impl World {
             never_waited_for: vec![model::Selector([model::Matcher::equal("cluster", "laptop")].into())],
         };
         let storage = self.storage.clone();
+        let lacks_receivers = self.lacks_receivers.clone();
         let engine = self.engine();
         let settings = tenant_settings::Tenants::default();
         let environment = Environment {
@@ -169,6 +174,7 @@ impl World {
             settings: settings.clone(),
             storage: Arc::new(move |tenant, consistency, _| storage.read(tenant, consistency)),
             import: self.import.clone(),
+            receivers_missing: Arc::new(move || Box::pin(std::future::ready(lacks_receivers.load(Ordering::Relaxed)))),
             notifiers: Notifiers::new(notifier, TenantId::default()),
             clock,
             registry: registry.clone(),

@@ -1,5 +1,6 @@
 //! The rules of a pushing site wait like those of a scraped site. The site `west` shows what a Prometheus at `east` would do.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::replay::changes;
@@ -133,4 +134,64 @@ async fn a_new_ruler_waits_for_the_senders_only_if_the_ingesters_were_away_too()
         east.set_link(Link::Up);
         assert_eq!(changes(&world, &mut firing, 3).await, NONE);
     }
+}
+
+/// The rule `Doubled` reads the sites only through a recording of another group, and `Probe` reads none of them.
+const COMBINING: &str = "{name: c, rules: [{record: total, expr: 'sum(count_over_time(up[1m]))'}, \
+                                           {alert: Probe, expr: 'sum(probe) > 600'}]}, \
+                         {name: d, rules: [{alert: Doubled, expr: 'sum(total) * 2 > 40'}]}";
+
+/// Runs two pushing sites and a central probe for five minutes, and stops the receivers.
+async fn without_receivers(world: &World, groups: &str) -> ([Site; 2], Running) {
+    world.cluster.start_ingester(1);
+    let sites = ["east", "west"].map(|name| Site::start_pushing(world, name));
+    start_sender(world, "centre", "probe", |seconds| seconds);
+    let ruler = start(world, groups);
+    world.sleep(5).await;
+    assert_eq!(world.alertmanager.take_starts(), ["Doubled"]);
+    sites.iter().for_each(|site| site.set_link(Link::Cut));
+    world.lacks_receivers.store(true, Ordering::Relaxed);
+    (sites, ruler)
+}
+
+#[tokio::test(start_paused = true)]
+async fn rules_that_combine_pushing_sites_wait_until_the_receivers_are_back() {
+    let groups = format!("{ABSENT}, {COMBINING}");
+    for restarts in [0, 1, 2] {
+        let world = World::new();
+        let (sites, mut ruler) = without_receivers(&world, &groups).await;
+        world.storage.set_readable(false);
+        world.clock.sleep(Duration::from_secs(40)).await;
+        world.storage.set_readable(true);
+        // The whole centre returns. The second restart is one of the ruler alone.
+        for restart in 0..2 {
+            if restart < restarts {
+                ruler.kill().await;
+                world.cluster.start_ingester(2);
+                ruler = start(&world, &groups);
+            }
+            world.sleep(4).await;
+        }
+        assert_eq!(world.alertmanager.firing(), ["Doubled", "Probe", "RingwoodRulesNotEvaluated"], "{restarts}");
+        world.lacks_receivers.store(false, Ordering::Relaxed);
+        world.clock.sleep(Duration::from_secs(40)).await;
+        sites.iter().for_each(|site| site.set_link(Link::Up));
+        world.sleep(2).await;
+        assert_eq!(world.alertmanager.firing(), ["Doubled", "Probe"]);
+        assert_eq!(world.alertmanager.take_starts(), ["Probe", "RingwoodRulesNotEvaluated"], "{restarts}");
+        let before_ms = world.clock.wall_ms() - 60_000;
+        assert_eq!(world.at("count_over_time(total[12m])", before_ms).await, Some(48.0), "{restarts}");
+        assert_eq!(world.at("min_over_time(total[12m])", before_ms).await, Some(24.0), "{restarts}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_site_that_stays_away_is_reported_a_minute_after_the_return_of_the_receivers() {
+    let world = World::new();
+    let _running = without_receivers(&world, &format!("{ABSENT}, {COMBINING}")).await;
+    world.sleep(3).await;
+    assert_eq!(world.alertmanager.firing(), ["Doubled", "RingwoodRulesNotEvaluated"]);
+    world.lacks_receivers.store(false, Ordering::Relaxed);
+    world.clock.sleep(Duration::from_secs(80)).await;
+    assert_eq!(world.alertmanager.firing(), ["Absent", "Doubled"]);
 }
