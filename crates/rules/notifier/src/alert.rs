@@ -33,10 +33,18 @@ pub enum Precedence {
     /// The other sender may know better. A firing alert is not sent to an Alertmanager that has resolved it since it was delivered.
     /// A resolved alert is not repeated to an Alertmanager in which another sender keeps it firing.
     Yields {
-        /// If the alert was taken over from another process: from a time at or after which that process has sent the alert as firing,
-        /// to a time before which the alert does not expire.
-        delivered_by_predecessor: Option<Range<Timestamp>>,
+        /// The last delivery of the process from which the firing alert was taken over.
+        delivered_by_predecessor: Option<FormerDelivery>,
     },
+}
+
+/// What is known about the last time at which another process has sent a firing alert.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormerDelivery {
+    /// The alert was sent at the start of this range or later, and does not expire before the end.
+    pub valid: Range<Timestamp>,
+    /// The labels that the alert has from its rule. That process may have added other external labels to them.
+    pub own_labels: Labels,
 }
 
 /// Adds external labels where they are missing, and applies rules. Returns the alerts that still have labels: Alertmanager refuses

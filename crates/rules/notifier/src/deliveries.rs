@@ -19,7 +19,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use stdx::{Clock, Instant};
 
-use crate::alert::{Alert, Precedence};
+use crate::alert::{Alert, FormerDelivery, Precedence};
 use crate::request::{Endpoint, RequestError};
 
 /// How long the alerts in the queue wait for a listing.
@@ -66,8 +66,15 @@ struct Delivery {
 struct Listing {
     asked: Instant,
     process: Process,
-    /// Since when each has fired, by the hash of its labels; `None` if it does not tell.
-    alerts: HashMap<u64, Option<Timestamp>>,
+    /// By the hash of their labels.
+    alerts: HashMap<u64, Active>,
+}
+
+/// An alert in a listing.
+struct Active {
+    labels: Labels,
+    /// `None` if the receiver does not tell.
+    start: Option<Timestamp>,
 }
 
 /// One run of an Alertmanager, which loses its alerts when it ends.
@@ -129,7 +136,7 @@ impl Deliveries {
     /// Decides whether the end of an alert is sent again.
     fn repeats_end(&mut self, alert: &Alert) -> bool {
         let (key, end) = (key_of(&alert.labels), Timestamp(alert.ends_at_ms));
-        match self.listing.as_ref().and_then(|listing| listing.alerts.get(&key).copied().flatten()) {
+        match self.listing.as_ref().and_then(|listing| listing.alerts.get(&key)?.start) {
             None => true,
             Some(start) if start > end => false,
             // The other sender may only keep the alert, and have sent it at the moment of its end. That sender yields to one more
@@ -148,6 +155,10 @@ impl Deliveries {
             let is_same = alert.starts_at_ms == delivery.starts_at_ms;
             let is_newer = delivery.accepted.is_some_and(|accepted| listing.asked <= accepted);
             if !is_kept(alert) || !is_same || delivery.ends_at_ms <= now_ms || is_newer {
+                return true;
+            }
+            let is_inherited = delivery.accepted.is_none() && !delivery.is_resolved;
+            if is_inherited && former_delivery(alert).is_some_and(|former| listing.has_delivery(alert, former)) {
                 return true;
             }
             let is_listed = listing.alerts.contains_key(&key_of(&alert.labels));
@@ -175,7 +186,7 @@ impl Deliveries {
 
     /// Notes the delivery of a kept alert by a former ruler, unless this process has delivered the alert since.
     fn inherit(&mut self, alert: &Alert) {
-        let Precedence::Yields { delivered_by_predecessor: Some(valid) } = &alert.precedence else { return };
+        let Some(FormerDelivery { valid, .. }) = former_delivery(alert) else { return };
         if valid.end.as_ms() > self.clock.wall_ms() {
             self.alerts.entry(key_of(&alert.labels)).or_insert(Delivery {
                 starts_at_ms: alert.starts_at_ms,
@@ -233,6 +244,15 @@ impl Deliveries {
 }
 
 impl Listing {
+    /// Whether an alert is listed as a former process has sent it: with the same labels, or with other external ones.
+    fn has_delivery(&self, alert: &Alert, former: &FormerDelivery) -> bool {
+        // Relabelling may have removed or replaced some of the labels from its rule.
+        let is_sent = |(name, value): &(&str, &str)| alert.labels.value(name) == *value;
+        let own: Vec<(&str, &str)> = former.own_labels.iter().filter(is_sent).collect();
+        let has_own_labels = |active: &Active| own.iter().all(|(name, value)| active.labels.value(name) == *value);
+        self.alerts.contains_key(&key_of(&alert.labels)) || self.alerts.values().any(has_own_labels)
+    }
+
     async fn of(endpoint: &Endpoint, asked: Instant) -> Result<Self, ListingError> {
         let get = async |path| match endpoint.get(path).await? {
             answer if answer.status == 200 => Ok(answer.body),
@@ -243,12 +263,20 @@ impl Listing {
         let status: Value = serde_json::from_slice(&get("status").await?)?;
         // Despite its name, this field has the time of the start.
         let started_ms = status["uptime"].as_str().and_then(go_compat::parse_rfc3339);
-        let key = |alert: &ListedAlert| {
-            key_of(&Labels::from_pairs(alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()))))
+        let active = |alert: &ListedAlert| {
+            let labels = Labels::from_pairs(alert.labels.iter().map(|(name, value)| (name.as_str(), value.as_str())));
+            let start = alert.starts_at.as_deref().and_then(go_compat::parse_rfc3339).map(Timestamp);
+            (key_of(&labels), Active { labels, start })
         };
-        let start = |alert: &ListedAlert| alert.starts_at.as_deref().and_then(go_compat::parse_rfc3339).map(Timestamp);
-        let alerts = listed.iter().map(|alert| (key(alert), start(alert))).collect();
+        let alerts = listed.iter().map(active).collect();
         Ok(Self { asked, process: Process { started_ms }, alerts })
+    }
+}
+
+fn former_delivery(alert: &Alert) -> Option<&FormerDelivery> {
+    match &alert.precedence {
+        Precedence::Yields { delivered_by_predecessor } => delivered_by_predecessor.as_ref(),
+        Precedence::Overrides => None,
     }
 }
 

@@ -42,7 +42,7 @@ mod tenants;
 mod url;
 mod warnings;
 
-pub use alert::{Alert, Precedence};
+pub use alert::{Alert, FormerDelivery, Precedence};
 pub use alertmanagers::Alertmanagers;
 pub use notifier::{InvalidClient, Notifier, TENANT_LABEL};
 pub use request::{Answer, Endpoint, NoAnswer, RequestError};

@@ -10,7 +10,7 @@ use go_compat::{Decimals, format_rfc3339};
 use http_body_util::{BodyExt, Full};
 use http_client::{Body, HttpError, Outgoing, Transport};
 use model::Timestamp;
-use notifier::{Alert, Notifier, Precedence};
+use notifier::{Alert, FormerDelivery, Notifier, Precedence};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use stdx::{Clock, Instant, Tasks, TimeSource};
@@ -163,7 +163,8 @@ async fn the_delivery_of_a_predecessor_counts_until_it_expires_or_alertmanager_r
         let test = Test::new(started_ms).await;
         test.alertmanager.0.lock().active.clear();
         let valid = Timestamp(START_MS)..Timestamp(test.clock.wall_ms()).saturating_add(valid_for);
-        let precedence = Precedence::Yields { delivered_by_predecessor: Some(valid) };
+        let former = FormerDelivery { valid, own_labels: alert("Inherited").labels };
+        let precedence = Precedence::Yields { delivered_by_predecessor: Some(former) };
         for minute in 0..5 {
             let inherited =
                 Alert { labels: alert("Inherited").labels, precedence: precedence.clone(), ..test.firing() };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{Labels, LabelsBuilder, TenantId, Timestamp};
-use notifier::{Notifiers, Precedence};
+use notifier::{FormerDelivery, Notifiers, Precedence};
 use parking_lot::Mutex;
 use rules::{Alert, Alerts, Context, Group, Rule};
 
@@ -62,24 +62,25 @@ impl Notifications {
         due
     }
 
-    pub(crate) fn send(&self, mut due: Vec<Alert>, rule: &Rule, group: &Group, kept: Kept) {
+    pub(crate) fn send(&self, due: &[Alert], rule: &Rule, group: &Group, kept: Kept) {
         if due.is_empty() {
             return;
         }
         let generator_url = self.context.lock().external_url.clone() + &graph_link(&rule.query);
         let sites = self.sites.now();
-        for alert in &mut due {
-            alert.labels = sites.complete(std::mem::take(&mut alert.labels));
-        }
-        let alerts = due.into_iter().map(|alert| notifier::Alert {
+        let labels_of = |alert: &Alert| {
+            let labels = sites.complete(alert.labels.clone());
+            // Only the notifier says whose alert it is.
+            if self.has_other_tenants { labels.without(&[notifier::TENANT_LABEL]) } else { labels }
+        };
+        let alerts = due.iter().map(|alert| notifier::Alert {
             annotations: Labels::from_pairs(alert.annotations.iter().map(|(name, value)| (&**name, &**value))),
             starts_at_ms: alert.fired_at_ms.unwrap_or(alert.active_at_ms),
             ends_at_ms: alert.resolved_at_ms.unwrap_or(alert.valid_until_ms),
             is_firing: alert.resolved_at_ms.is_none(),
-            precedence: self.precedence_of(&alert, group, kept, &sites),
+            precedence: self.precedence_of(alert, group, kept, &sites),
             generator_url: generator_url.clone(),
-            // Only the notifier says whose alert it is.
-            labels: if self.has_other_tenants { alert.labels.without(&[notifier::TENANT_LABEL]) } else { alert.labels },
+            labels: labels_of(alert),
         });
         self.notifiers.of(&self.tenant).send(alerts.collect());
     }
@@ -95,7 +96,9 @@ impl Notifications {
         }
         // The former ruler may have ended before the alerts that began at its last tick had left its queue.
         let predecessor_tick = kept.predecessor_tick.filter(|tick| fired_at < *tick);
-        Precedence::Yields { delivered_by_predecessor: predecessor_tick.map(|tick| self.last_delivery(tick, group)) }
+        let delivery =
+            |tick| FormerDelivery { valid: self.last_delivery(tick, group), own_labels: alert.labels.clone() };
+        Precedence::Yields { delivered_by_predecessor: predecessor_tick.map(delivery) }
     }
 
     /// The earliest time at which a ruler that has had a tick has last sent a firing alert, and until when the alert is then valid.

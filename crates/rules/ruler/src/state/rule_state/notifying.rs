@@ -112,7 +112,7 @@ impl RuleState {
     /// Sends the alerts that are due at a tick without an evaluation. All firing ones count as kept.
     pub(super) fn send_kept(&mut self, rule: &Rule, group: &Group, tick: Tick, services: &Services) {
         let due = services.notifications.take_due(&mut self.alerts, group, tick.at.tick_ms);
-        services.notifications.send(due, rule, group, self.kept(Some(Timestamp::MAX), services));
+        services.notifications.send(&due, rule, group, self.kept(Some(Timestamp::MAX), services));
     }
 
     /// Describes the alerts that are kept at this tick, and has them saved often enough for the next ruler.
@@ -139,7 +139,7 @@ impl Evaluated<'_> {
     async fn send(self, due: Vec<Alert>, rule: &Rule, order: &Order, services: &Services) {
         let Self { alerts, saved, tick, kept } = self;
         let (resolved, firing): (Vec<_>, Vec<_>) = due.into_iter().partition(|alert| alert.resolved_at_ms.is_some());
-        services.notifications.send(firing, rule, &order.group, kept);
+        services.notifications.send(&firing, rule, &order.group, kept);
         if !resolved.is_empty() && !saved.has_states_of(alerts) {
             let saving = Box::pin(saved.save(rule, alerts, tick.as_ms(), order, &services.alert_store));
             // The group saves its alerts again after the tick, and warns if that fails too.
@@ -152,6 +152,6 @@ impl Evaluated<'_> {
                 tracing::debug!(rule = rule.name, "resolved alerts are sent before they are saved");
             }
         }
-        services.notifications.send(resolved, rule, &order.group, kept);
+        services.notifications.send(&resolved, rule, &order.group, kept);
     }
 }
