@@ -17,7 +17,7 @@ use crate::alerts::{ALERTS, ALERTS_FOR_STATE, KEEP_FIRING_SINCE};
 use crate::graph::{Graph, RuleId, only_metric, reached};
 use crate::group::Group;
 use crate::settings::ChosenClass;
-use crate::silence::{Effect, Silence};
+use crate::silence::{Effect, Silence, Verdict};
 
 /// What a rule does while its site is late.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,6 +55,15 @@ pub struct InputGroup {
     pub is_mutual: bool,
 }
 
+/// The settings of a ruler on which the classes of rules depend.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ClassSettings {
+    /// The lookback of instant selectors.
+    pub lookback: Duration,
+    /// How long rules wait for a site that delivers nothing.
+    pub late_site_limit: Duration,
+}
+
 /// The rules that see the series of one site: the central ones, and those of its rings.
 #[derive(Debug)]
 pub struct SiteRules {
@@ -63,8 +72,8 @@ pub struct SiteRules {
     positions: BTreeMap<(String, String), usize>,
     /// For each [`section`], the sections whose results it reads.
     input_sections: Vec<BTreeSet<usize>>,
-    /// The alerts that the silence of the whole site can start.
-    about_silence: BTreeSet<RuleId>,
+    /// What the silence of the whole site means for each alert.
+    verdicts: BTreeMap<RuleId, Verdict>,
     /// The rules that wait because they read `ALERTS`, also through recordings.
     reading_alerts: BTreeSet<RuleId>,
     /// The undivided recordings that have results for each site. No replay fills their gaps.
@@ -85,8 +94,9 @@ pub struct SiteRules {
 }
 
 impl SiteRules {
-    /// The groups have been [divided](Group::divided) by `label`, and `lookback` is that of instant selectors.
-    pub fn new(groups: Vec<Arc<Group>>, label: &str, lookback: Duration) -> Self {
+    /// The groups have been [divided](Group::divided) by `label`.
+    pub fn new(groups: Vec<Arc<Group>>, label: &str, settings: ClassSettings) -> Self {
+        let ClassSettings { lookback, late_site_limit } = settings;
         let graph = Graph::new(groups);
         let mut input_sections = vec![BTreeSet::new(); 2 * graph.groups.len()];
         for (id, inputs) in graph.inputs.iter().enumerate() {
@@ -103,7 +113,7 @@ impl SiteRules {
             }
         }
         let effects = effects_of_silence(&graph, lookback);
-        let can_fire = |id: &RuleId| graph.rule(*id).alerting().is_some_and(|it| effects[*id].can_fire(it.hold));
+        let verdict = |id: RuleId| Some((id, effects[id].verdict(graph.rule(id).alerting()?.hold, late_site_limit)));
         let is_undivided = |id: &RuleId| graph.rule(*id).undivided.is_some();
         let records_by_site = |id: &RuleId| !graph.is_alert(*id) && preserves(&graph.rule(*id).expr, label);
         let undivided_by_site: BTreeSet<RuleId> = graph.ids().filter(is_undivided).filter(records_by_site).collect();
@@ -113,7 +123,7 @@ impl SiteRules {
             input_delays: graph.input_delays(lookback),
             recorded_past: graph.recorded_past(),
             positions: graph.groups.iter().map(|it| (it.file.clone(), it.name.clone())).zip(0..).collect(),
-            about_silence: graph.ids().filter(can_fire).collect(),
+            verdicts: graph.ids().filter_map(verdict).collect(),
             reading_alerts: reading_alerts(&graph),
             spreading: Spreading::new(&graph, &effects),
             usual_reasons: Vec::new(),
@@ -151,6 +161,18 @@ impl SiteRules {
             None => self.usual_reasons[id].clone(),
         };
         self.members(group).map(reason_of).collect()
+    }
+
+    /// The positions of those alerts of a group that would fire for a silent site, if they or their recordings did not wait. An alert
+    /// whose annotation chooses its class is not among them.
+    pub fn quiet_during_silence(&self, group: &Group) -> Vec<usize> {
+        let waits = |id: RuleId| self.graph.is_divided(id) && !self.usual_reasons[id].is_on_time();
+        let is_quiet = |id: RuleId| {
+            self.usual_reasons[id] == Reason::AboutValues
+                && self.graph.rule(id).alerting().is_some_and(|it| it.chosen_class.is_none())
+                && reached([id], &self.graph.inputs).into_iter().any(waits)
+        };
+        self.members(group).enumerate().filter(|(_, id)| is_quiet(*id)).map(|(at, _)| at).collect()
     }
 
     /// For each rule of a group, how long it takes until the recordings that it reads have had a tick, one after the other. Each counts
@@ -257,9 +279,10 @@ impl SiteRules {
             Some(ChosenClass::Waits) if can_wait => Reason::ChosenWaits,
             _ if !scope.is_empty() => Reason::OwnAlert,
             _ if can_wait && self.reading_alerts.contains(&id) => Reason::ReadsAlerts,
-            _ if self.about_silence.contains(&id) => Reason::Silence,
+            _ if self.verdicts[&id] == Verdict::AboutSilence => Reason::Silence,
             _ if self.reading_undivided.contains(&id) => Reason::UndividedInput,
             _ if !self.sources[id].is_disjoint(&senders.with_others) => Reason::OtherSender,
+            _ if self.verdicts[&id] == Verdict::AboutValues => Reason::AboutValues,
             _ => Reason::NotAboutSilence,
         }
     }

@@ -41,7 +41,7 @@ pub use alerts::{
     ALERTNAME, ALERTS, ALERTS_FOR_STATE, Alert, AlertState, Alerts, KEEP_FIRING_SINCE, RESOLVED_RETENTION_MS,
     Restoring, SavedAlerts, StoredAlert, WRONG_CLOCK_MS,
 };
-pub use classes::{Class, InputGroup, Reason, Senders, SiteRules, Source};
+pub use classes::{Class, ClassSettings, InputGroup, Reason, Senders, SiteRules, Source};
 pub use dependencies::{needs, selected_metrics};
 pub use enforced_namespace::{EnforcedNamespace, without_enforced_namespace};
 pub use evaluate::{At, Context, Queries, QueryFailure, RuleError};

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use model::Labels;
-use rules::{ChosenClass, Group, Rule, SiteRules};
+use rules::{ChosenClass, ClassSettings, Group, Rule, SiteRules};
 use simd::xxhash::Xxh3_128;
 
 use super::division::Subgroup;
@@ -18,7 +18,7 @@ pub(crate) struct Configured {
     by_name: BTreeMap<String, Vec<Namesake>>,
     /// The label that names the site of a series.
     site_label: String,
-    lookback: Duration,
+    class_settings: ClassSettings,
     /// See [`Self::longest_read_delay`].
     longest_read_delay: Duration,
     central: Groups,
@@ -77,8 +77,8 @@ impl Identity {
 }
 
 impl Configured {
-    pub(crate) fn new(groups: &[Arc<Group>], site_label: &str, lookback: Duration) -> Self {
-        let mut all = Self { site_label: site_label.to_owned(), lookback, ..Self::default() };
+    pub(crate) fn new(groups: &[Arc<Group>], site_label: &str, class_settings: ClassSettings) -> Self {
+        let mut all = Self { site_label: site_label.to_owned(), class_settings, ..Self::default() };
         for group in groups {
             for rule in &group.rules {
                 all.by_name.entry(rule.name.clone()).or_default().push(Namesake {
@@ -114,7 +114,7 @@ impl Configured {
         let own = self.of_sites.get(site);
         own.unwrap_or(&self.central).rules.get_or_init(|| {
             let groups = self.central.groups.iter().chain(own.into_iter().flat_map(|own| &own.groups));
-            SiteRules::new(groups.cloned().collect(), &self.site_label, self.lookback)
+            SiteRules::new(groups.cloned().collect(), &self.site_label, self.class_settings)
         })
     }
 

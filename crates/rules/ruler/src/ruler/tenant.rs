@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::TargetId;
 use parking_lot::Mutex;
-use rules::Group;
+use rules::{ClassSettings, Group};
 use stdx::Tasks;
 use tokio::sync::watch;
 
@@ -41,7 +41,8 @@ impl Tenant {
     /// Tells the loops and the watch of the sites which groups are configured.
     pub(super) fn publish(&self, groups: &[Arc<Group>]) {
         let Services { sites, storage, .. } = &*self.services;
-        self.configured.send_replace(Arc::new(Configured::new(groups, &sites.label, storage.lookback())));
+        let settings = ClassSettings { lookback: storage.lookback(), late_site_limit: sites.late_limit };
+        self.configured.send_replace(Arc::new(Configured::new(groups, &sites.label, settings)));
         let divisible = self.current().filter(|(_, entry)| entry.is_divisible());
         let interval = divisible.map(|(_, entry)| entry.group.interval).min();
         sites.interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);

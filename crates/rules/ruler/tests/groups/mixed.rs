@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::outage::validity;
 use crate::site::{Link, Site};
-use crate::{Running, World};
+use crate::{Running, START, World};
 
 const HOUR: Duration = Duration::from_secs(3600);
 const BUSY: &str = "{record: speed, expr: 'round(rate(requests[1m]))'}, {alert: Busy, expr: speed > 1, for: 1m}";
@@ -47,7 +47,8 @@ async fn an_alert_on_low_traffic_does_not_raise_a_recorded_error_ratio() {
     let [east, _] = start_sites(&world);
     // `age` grows half as fast as `requests`, and stands for the errors.
     let rules = "{record: total, expr: 'rate(requests[5m])'}, {record: errors, expr: 'rate(age[5m])'}, \
-                 {record: ratio, expr: errors / total}, {alert: LowTraffic, expr: total < 0.001}, \
+                 {record: ratio, expr: errors / total}, \
+                 {alert: LowTraffic, expr: total < 0.001, annotations: {ringwood_class: on_time}}, \
                  {alert: ManyErrors, expr: ratio > 0.6}";
     let ruler = world.start(rules, HOUR);
     world.sleep(7).await;
@@ -62,15 +63,44 @@ async fn an_alert_on_low_traffic_does_not_raise_a_recorded_error_ratio() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_annotation_lets_an_alert_on_low_traffic_wait_and_is_not_sent() {
+async fn an_outage_starts_no_alert_about_values_unless_its_results_outlast_the_limit() {
+    // `age` plus the start of the test is the time of the scrape, and stands for a heartbeat.
+    let rules = format!(
+        "{{record: speed, expr: 'rate(requests[5m])'}}, {{alert: Recorded, expr: speed < 1}}, \
+         {{alert: FewOrders, expr: 'sum by (cluster) (rate(requests[5m])) < 1'}}, \
+         {{alert: Stuck, expr: 'time() - (age + {START}) > 60'}}, \
+         {{alert: NoHeartbeat, expr: 'time() - (max_over_time(age[30m]) + {START}) > 60'}}"
+    );
+    for (late_site_limit, expected) in [(HOUR / 2, &[][..]), (HOUR / 3, &["NoHeartbeat"])] {
+        let world = World { late_site_limit, ..World::new() };
+        let [east, _] = start_sites(&world);
+        // The rate of a new counter is low.
+        world.sleep(5).await;
+        let _ruler = world.start(&rules, HOUR);
+        world.sleep(1).await;
+        east.set_link(Link::Cut);
+        world.sleep(8).await;
+        east.set_link(Link::Up);
+        world.sleep(3).await;
+        let sent = world.alertmanager.take();
+        let names: BTreeSet<&str> = sent.iter().map(|alert| alert["labels"]["alertname"].as_str().unwrap()).collect();
+        assert_eq!(Vec::from_iter(names), expected);
+        let lowest = world.at("min_over_time(speed{cluster='east'}[12m])", world.clock.wall_ms()).await.unwrap();
+        assert!((lowest - 2.0).abs() < 1e-9, "{lowest}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_annotation_sets_the_class_of_an_alert_and_is_not_sent() {
     let world = World::new();
     let [east, _] = start_sites(&world);
-    let alert = |name, class| {
-        format!("{{alert: {name}, expr: 'rate(requests[5m]) < 1', annotations: {{ringwood_class: {class}}}}}")
-    };
+    let alert =
+        |name, expr, class| format!("{{alert: {name}, expr: '{expr}', annotations: {{ringwood_class: {class}}}}}");
     // The rate of a new counter is low.
     world.sleep(5).await;
-    let ruler = world.start(&format!("{}, {}", alert("Waits", "waits"), alert("OnTime", "on_time")), HOUR);
+    let waits = alert("Waits", "time() - timestamp(up) > 60", "waits");
+    let on_time = alert("OnTime", "rate(requests[5m]) < 1", "on_time");
+    let ruler = world.start(&format!("{waits}, {on_time}"), HOUR);
     world.sleep(1).await;
     east.set_link(Link::Cut);
     world.sleep(4).await;

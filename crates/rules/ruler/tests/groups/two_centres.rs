@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::site::{Link, Site};
 use crate::{Running, World};
 
-/// The first alert waits for a late site. The second one is on time, because the silence of the site can start it.
-const RULES: &str = "{alert: Waits, expr: up}, {alert: OnTime, expr: 'rate(requests[1m]) < 5'}";
+/// The first alert waits for a late site. The second one is on time, because it asks whether samples arrive.
+const RULES: &str = "{alert: Waits, expr: up}, {alert: OnTime, expr: 'count_over_time(requests[1m]) < 99'}";
 
 /// Which of these alerts are sent within some minutes.
 async fn sent_within(world: &World, minutes: u64) -> BTreeSet<String> {

@@ -12,7 +12,7 @@ pub enum Reason {
     Undivided(Undivided),
     /// The alert is on time, because its annotation says so.
     ChosenOnTime,
-    /// The alert is on time, because the silence of its site can start it.
+    /// The alert is on time, because it may be meant to report the silence of its site.
     Silence,
     /// The rule is on time, because it reads series of a sender that is not late.
     OtherSender,
@@ -30,7 +30,9 @@ pub enum Reason {
     ReadsAlerts,
     /// The alert waits, because it belongs to the late ring.
     OwnAlert,
-    /// The alert waits, because nothing puts it on time.
+    /// The alert waits, because it asks about values, although the silence of its site could start it.
+    AboutValues,
+    /// The alert waits, because the silence of its site can't start it.
     NotAboutSilence,
     /// The recording waits, because nothing puts it on time.
     NotNeeded,
@@ -44,7 +46,7 @@ impl Reason {
 
     /// Whether a rule with this reason waits only as long as no other rule puts it on time.
     pub(super) fn is_default(&self) -> bool {
-        matches!(self, Self::NotAboutSilence | Self::NotNeeded)
+        matches!(self, Self::AboutValues | Self::NotAboutSilence | Self::NotNeeded)
     }
 }
 
@@ -61,6 +63,7 @@ impl fmt::Display for Reason {
             Self::Combines(recording) => write!(f, "it combines other input with {recording}, which is on time"),
             Self::ReadsAlerts => f.write_str("it reads ALERTS"),
             Self::OwnAlert => f.write_str("it is an alert of the site's own ring"),
+            Self::AboutValues => f.write_str("it asks about values, and would fire falsely without the site's samples"),
             Self::NotAboutSilence => f.write_str("the silence of a site can't start it"),
             Self::NotNeeded => f.write_str("no alert that is on time depends on it"),
         }
