@@ -1,16 +1,19 @@
 //! `ringwood tool check-rules`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
 use engine::Features;
 use model::NameScheme;
-use rules::FileOptions;
-use ruletest::{duplicate_rules, has_second_document, rule_warnings};
+use rules::{ClassSettings, FileOptions, RuleFile};
+use ruletest::{duplicate_rules, has_second_document, rule_warnings, silence_notes};
+use shared_flags::duration;
 use stdx::error_chain;
 
 /// The exit code if a linting check finds something.
@@ -32,6 +35,36 @@ pub(crate) struct Options {
     warnings_fatal: bool,
     #[command(flatten)]
     reading: RuleReading,
+    #[command(flatten)]
+    rulers: RulerFlags,
+}
+
+/// The flags of the rulers that decide which alerts wait for a late site.
+#[derive(Clone, Debug, Args)]
+struct RulerFlags {
+    /// The rulers' flag of this name, for the notes about alerts that wait for a late site.
+    #[arg(
+        long = "rules.late-site-limit",
+        env = "RINGWOOD_RULES_LATE_SITE_LIMIT",
+        default_value = "1h",
+        value_parser = duration
+    )]
+    late_site_limit: Duration,
+    /// The rulers' flag of this name, for the notes about alerts that wait for a late site.
+    #[arg(
+        long = "rules.site-label",
+        env = "RINGWOOD_RULES_SITE_LABEL",
+        default_value = tenant_settings::USUAL_SITE_LABEL
+    )]
+    site_label: String,
+    /// The rulers' flag of this name, for the notes about alerts that wait for a late site.
+    #[arg(
+        long = "query.lookback-delta",
+        env = "RINGWOOD_QUERY_LOOKBACK_DELTA",
+        default_value = "5m",
+        value_parser = duration
+    )]
+    lookback_delta: Duration,
 }
 
 /// How rule files are read.
@@ -51,6 +84,14 @@ enum Outcome {
     Valid,
     HasFinding,
     Invalid,
+}
+
+/// What the check of one file has found.
+struct Checked {
+    outcome: Outcome,
+    has_warnings: bool,
+    /// `None` if the file is invalid.
+    file: Option<RuleFile>,
 }
 
 /// Checks rule files, and prints what is wrong with them.
@@ -76,10 +117,12 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
     }
     let mut outcome = Outcome::Valid;
     let mut has_warnings = false;
+    let mut files = BTreeMap::new();
     let mut check = |prefix: &str, bytes, out: &mut dyn Write| -> io::Result<()> {
-        let (of_file, warnings) = check_file(prefix, bytes, lints, &reading, out, errors)?;
-        outcome = outcome.max(of_file);
-        has_warnings = has_warnings || warnings > 0;
+        let checked = check_file(prefix, bytes, lints, &reading, out, errors)?;
+        outcome = outcome.max(checked.outcome);
+        has_warnings |= checked.has_warnings;
+        files.extend(checked.file.map(|file| (prefix.to_owned(), file)));
         Ok(())
     };
     if options.files.is_empty() {
@@ -92,6 +135,14 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
         writeln!(out, "Checking {}", path.display())?;
         check(&format!("{}: ", path.display()), fs::read(path), out)?;
     }
+    let RulerFlags { late_site_limit, site_label, lookback_delta } = &options.rulers;
+    // Without a label of sites, no rule is divided, and so none waits.
+    if lints && !site_label.is_empty() {
+        let settings = ClassSettings { lookback: *lookback_delta, late_site_limit: *late_site_limit };
+        for note in silence_notes(&files, &reading, site_label, settings) {
+            writeln!(errors, "NOTE: {note}")?;
+        }
+    }
     Ok(match outcome {
         Outcome::Invalid => 1,
         Outcome::HasFinding if options.lint_fatal => LINT_CODE,
@@ -100,7 +151,7 @@ fn check(options: &Options, input: &mut dyn Read, out: &mut dyn Write, errors: &
     })
 }
 
-/// Checks the contents of a rule file. Each mistake is printed after `prefix`. Also returns the number of warnings.
+/// Checks the contents of a rule file. Each mistake is printed after `prefix`.
 fn check_file(
     prefix: &str,
     bytes: io::Result<Vec<u8>>,
@@ -108,7 +159,7 @@ fn check_file(
     reading: &FileOptions,
     out: &mut dyn Write,
     errors: &mut dyn Write,
-) -> io::Result<(Outcome, usize)> {
+) -> io::Result<Checked> {
     let text = decode(bytes);
     if text.as_ref().is_ok_and(|text| has_second_document(text)) {
         writeln!(errors, "  WARNING: only the first YAML document of the file is used")?;
@@ -120,7 +171,7 @@ fn check_file(
     for warning in &warnings {
         writeln!(errors, "  WARNING: {prefix}{warning}")?;
     }
-    let outcome = match file {
+    let outcome = match &file {
         Err(mistakes) => {
             writeln!(errors, "  FAILED:")?;
             for mistake in mistakes {
@@ -128,7 +179,7 @@ fn check_file(
             }
             Outcome::Invalid
         }
-        Ok(file) => match duplicate_rules(&file).filter(|_| lints) {
+        Ok(file) => match duplicate_rules(file).filter(|_| lints) {
             Some(finding) => {
                 writeln!(errors, "  FAILED:\nlint error {finding}")?;
                 Outcome::HasFinding
@@ -141,7 +192,7 @@ fn check_file(
         },
     };
     writeln!(out)?;
-    Ok((outcome, warnings.len()))
+    Ok(Checked { outcome, has_warnings: !warnings.is_empty(), file: file.ok() })
 }
 
 /// The text of a file, whatever its encoding.
@@ -215,6 +266,38 @@ mod tests {
         ] {
             let (code, printed) = check_rules(arguments, text);
             assert_eq!((code, printed.contains("WARNING: group \"a\", rule 1, \"B\": the alert can't")), expected);
+        }
+    }
+
+    #[test]
+    fn an_alert_that_does_not_report_a_silent_site_gets_a_note_that_never_fails() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |name: &str, rules: &str| {
+            let path = folder.path().join(name);
+            fs::write(&path, format!("groups: [{{name: g, rules: [{rules}]}}]")).unwrap();
+            path.display().to_string()
+        };
+        let recordings = write("recordings.yml", "{record: speed, expr: 'rate(orders[5m])'}");
+        let alerts = write(
+            "alerts.yml",
+            "{alert: Stuck, expr: time() - heartbeat > 600}, {alert: Slow, expr: speed < 5}, \
+             {alert: Old, expr: 'time() - max by (site) (max_over_time(heartbeat[2h])) > 60'}",
+        );
+        for (flags, expected) in [
+            (&[][..], &["Slow"][..]),
+            (&["--query.lookback-delta=15m"], &["Stuck", "Slow"]),
+            (&["--rules.late-site-limit=2h"], &["Slow"]),
+            (&["--rules.late-site-limit=2h", "--rules.site-label=site"], &["Slow", "Old"]),
+            (&["--rules.late-site-limit=0"], &[]),
+            (&["--rules.site-label="], &[]),
+            (&["--lint=none"], &[]),
+        ] {
+            let arguments = [&["--lint-fatal", "--warnings-fatal", &alerts, &recordings], flags].concat();
+            let (code, printed) = check_rules(&arguments, b"");
+            let notes = printed.lines().filter_map(|line| line.strip_prefix(&format!("NOTE: {alerts}: group \"g\", ")));
+            let names: Vec<&str> = notes.map(|note| note.split('"').nth(1).unwrap()).collect();
+            assert_eq!((code, &names[..]), (0, expected), "{flags:?}: {printed}");
+            assert_eq!(printed.matches("ringwood_class: on_time").count(), expected.len());
         }
     }
 

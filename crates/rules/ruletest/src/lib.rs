@@ -33,7 +33,7 @@ mod suite;
 pub use coverage::Coverage;
 pub use file::{AlertCheck, ExpectedAlert, ExpectedSample, ExprCheck, InputSeries, Test, TestFile};
 pub use junit::{JunitSuite, junit_xml};
-pub use lint::{duplicate_rules, has_second_document, rule_warnings};
+pub use lint::{duplicate_rules, has_second_document, rule_warnings, silence_notes};
 pub use report::{Failure, Report};
 pub use start_time::{InvalidStartTime, StartTime};
 pub use suite::Suite;

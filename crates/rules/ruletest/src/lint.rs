@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::sync::Arc;
 use std::time::Duration;
 
 use go_compat::quote;
-use rules::{Defaults, FileOptions, Group, RuleFile};
+use rules::{ClassSettings, Defaults, FileOptions, Group, RuleFile, SiteRules};
 
 /// Describes the rules that have the same name and the same labels as another rule of the file, as promtool does; `None` if there
 /// are none.
@@ -36,9 +37,7 @@ pub fn duplicate_rules(file: &RuleFile) -> Option<String> {
 
 /// Describes the mistakes in labels and expressions of a file that was read with these options. promtool does not look for them.
 pub fn rule_warnings(file: &RuleFile, options: &FileOptions) -> Vec<String> {
-    let syntax = options.syntax;
-    let names = options.names;
-    let defaults = Defaults { interval: Duration::ZERO, query_offset: Duration::ZERO, syntax, names };
+    let defaults = defaults(options);
     let mut warnings = Vec::new();
     for spec in &file.groups {
         let group = quote(&spec.name);
@@ -52,6 +51,42 @@ pub fn rule_warnings(file: &RuleFile, options: &FileOptions) -> Vec<String> {
         }
     }
     warnings
+}
+
+/// Describes the alerts that look as if they reported a silent site, and do not, because rulers wait for the samples of that site.
+///
+/// The files are taken together, because an alert may read the recordings of another file. Each note begins with the key of its file.
+pub fn silence_notes(
+    files: &BTreeMap<String, RuleFile>,
+    options: &FileOptions,
+    site_label: &str,
+    settings: ClassSettings,
+) -> Vec<String> {
+    let defaults = defaults(options);
+    let specs = files.iter().flat_map(|(prefix, file)| file.groups.iter().map(move |spec| (prefix, spec)));
+    // A group that can't be prepared gets a warning from `rule_warnings`.
+    let groups = specs.filter_map(|(prefix, spec)| Group::new(prefix, spec, &defaults).ok());
+    let groups: Vec<_> = groups.map(|group| Arc::new(group.divided(site_label))).collect();
+    let rules = SiteRules::new(groups.clone(), site_label, settings);
+    let mut notes = Vec::new();
+    for group in &groups {
+        for at in rules.quiet_during_silence(group) {
+            notes.push(format!(
+                "{}group {}, rule {}, {}: the alert does not report a silent site, because rulers wait for the site's samples. \
+                 If it should, add the annotation ringwood_class: on_time",
+                group.file,
+                quote(&group.name),
+                at + 1,
+                quote(&group.rules[at].name),
+            ));
+        }
+    }
+    notes
+}
+
+/// The defaults of groups that are never evaluated.
+fn defaults(options: &FileOptions) -> Defaults {
+    Defaults { interval: Duration::ZERO, query_offset: Duration::ZERO, syntax: options.syntax, names: options.names }
 }
 
 /// Whether the text of a YAML file has a second document, which Prometheus ignores.
