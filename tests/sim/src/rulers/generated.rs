@@ -41,7 +41,7 @@ pub enum RuleFaults {
 pub fn simulate_rules(seed: u64, faults: RuleFaults) -> RunOutcome {
     let dice = Dice::new(seed);
     let mut plan = Plan::generate(&dice);
-    let rules = generator::generate(&dice, &plan);
+    let rules = generator::generate(&dice, &Dice::new(!seed), &plan);
     if faults == RuleFaults::None {
         plan.link_faults.clear();
         plan.ruler_faults.clear();

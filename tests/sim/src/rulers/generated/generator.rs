@@ -7,6 +7,7 @@ use super::dice::Dice;
 use super::page::THRESHOLD;
 use super::plan::{Plan, SITE, Sender, SiteKind};
 use super::rule_set::{Class, Expression, RECORDED, Rule, RuleSet, Schedule, Source};
+use crate::rulers::fleet::START_MS;
 
 /// Intervals and query offsets are multiples of this, and each group has its own second in it. So no two groups race.
 const GRID_MS: i64 = 4_000;
@@ -21,7 +22,9 @@ struct Generator<'a> {
     recorded: Vec<Expression>,
 }
 
-pub(super) fn generate(dice: &Dice, plan: &Plan) -> RuleSet {
+/// `second_dice` decides about the alerts that silence would start falsely. So these alerts change neither the other rules of a seed
+/// nor its scraped values, on which the tests of the seeds that have failed before rely.
+pub(super) fn generate(dice: &Dice, second_dice: &Dice, plan: &Plan) -> RuleSet {
     let first_second = dice.between(0, 3);
     let schedule = |number| {
         let steps = dice.pick(&[1, 1, 2, 2, 3]);
@@ -57,6 +60,9 @@ pub(super) fn generate(dice: &Dice, plan: &Plan) -> RuleSet {
     if dice.one_in(3) {
         generator.override_class();
     }
+    generator.dice = second_dice;
+    generator.add_alert_on_low_rate();
+    generator.add_alert_on_last_success();
     spread_classes(&mut generator.set.rules);
     note_awaited_groups(&mut generator.set);
     generator.set
@@ -79,6 +85,27 @@ impl Generator<'_> {
             _ => is_high(input),
         };
         self.alert(condition, if senders == RING { Class::Waits } else { Class::OtherSender });
+    }
+
+    /// Adds an alert like `rate(orders[5m]) < 5`. The rate of a level is zero while the level is steady.
+    fn add_alert_on_low_rate(&mut self) {
+        let rate = self.range("rate", self.dice.between(10, 30) * 1_000, self.scraped(RING));
+        self.add_alert_that_silence_would_start("$ < 0.0537", wrap("sum by (cluster, id) ($)", rate));
+    }
+
+    /// Adds an alert like `time() - last_success > 60`. The level stands for a time within the run.
+    fn add_alert_on_last_success(&mut self) {
+        let last_success = wrap(&format!("({} + 20 * $)", START_MS / 1_000), self.scraped(RING));
+        self.add_alert_that_silence_would_start("time() - $ > 3", last_success);
+    }
+
+    /// The alert asks about values, so it waits even in a central group, and so does a recording of its input.
+    fn add_alert_that_silence_would_start(&mut self, pattern: &str, mut input: Expression) {
+        let schedule = self.schedule(|it| !it.is_own);
+        if self.dice.one_in(3) {
+            input = self.add(input, None, Class::Waits, schedule).selector();
+        }
+        self.add(wrap(pattern, input), Some(self.durations()), Class::Waits, schedule);
     }
 
     fn add_alert_on_silence(&mut self) {

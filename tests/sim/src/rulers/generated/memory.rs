@@ -23,7 +23,8 @@ pub(super) struct Written(pub(super) BTreeMap<Labels, BTreeMap<i64, f64>>);
 #[derive(Clone, Default)]
 pub(super) struct Stored(pub(super) BTreeMap<Source, Arc<Written>>);
 
-/// What a query sees: some sources, each up to a timestamp.
+/// What a query sees: some sources, each up to a timestamp. The query itself has the times of the cluster, so that `time()` has
+/// the same value as in a ruler.
 #[derive(Clone, Default)]
 pub(super) struct View(pub(super) Vec<(Arc<Written>, i64)>);
 
@@ -103,12 +104,12 @@ impl fmt::Display for Stored {
 impl SeriesSource for View {
     fn series(&self, select: Select, _: &Budget) -> QueryFuture<'_, SeriesStream> {
         let is_match = |labels: &Labels| select.matchers.iter().all(|it| it.matches(labels.value(it.name())));
+        let range = select.range.start().as_ms() - START_MS..select.range.end().as_ms() - START_MS;
         let mut found = Vec::new();
         for (written, until_ms) in &self.0 {
             for (labels, samples) in written.0.iter().filter(|(labels, _)| is_match(labels)) {
-                let selected = samples.range(select.range.start().as_ms()..select.range.end().as_ms());
-                let visible = selected.map(|(time_ms, value)| (*time_ms, *value)).filter(|(it, _)| it <= until_ms);
-                let (float_times, floats) = visible.unzip();
+                let visible = samples.range(range.clone()).filter(|(time_ms, _)| *time_ms <= until_ms);
+                let (float_times, floats) = visible.map(|(time_ms, value)| (START_MS + time_ms, *value)).unzip();
                 let samples = Samples { float_times, floats, ..Samples::default() };
                 if !samples.is_empty() {
                     found.push(Series { labels: labels.clone(), chunks: vec![Chunk::Samples(Arc::new(samples))] });

@@ -18,6 +18,7 @@ use super::plan::Sender;
 use super::rule_set::{Class, Rule, RuleSet, Source};
 use super::sent::Histories;
 use super::timeline::Timeline;
+use crate::rulers::fleet::START_MS;
 use crate::{Coverage, Event};
 
 /// The active alerts of a rule.
@@ -160,7 +161,7 @@ impl<'a> Prometheus<'a> {
     }
 
     async fn query(&self, rule: &Rule, time_ms: i64, view: View) -> Vector {
-        let mut request = QueryRequest::instant(&rule.expression.text, time_ms);
+        let mut request = QueryRequest::instant(&rule.expression.text, START_MS + time_ms);
         request.push_down = PushDown::Never;
         let result = self.engine.run(self.engine.prepare(request).unwrap(), Arc::new(view)).await.unwrap();
         let Value::Vector(samples) = result.value else { unreachable!("all expressions are vectors") };

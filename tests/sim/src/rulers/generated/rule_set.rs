@@ -37,7 +37,7 @@ pub(super) enum Class {
     Waits,
     /// It is on time once the other sender is found.
     OtherSender,
-    /// It is on time from the start of an outage, as for an alert that the silence of the site can start.
+    /// It is on time from the start of an outage, as for an alert about the silence of the site.
     Silence,
 }
 
