@@ -1,9 +1,14 @@
-//! A process gives back the disk space of data that it no longer needs.
+//! A process gives back the disk space of data that it no longer needs, and a single process goes on when its disk is full.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::PathBuf;
+use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::Duration;
 
+use serde_json::Value;
 use stdx::{Clock, Rng};
 use tempfile::TempDir;
 
@@ -11,10 +16,14 @@ use crate::alerts::Monitor;
 use crate::backup::order;
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::export::{self, DAY_MS, FLAGS, floats, start_single};
-use crate::http::{get_json, post_with, query};
+use crate::http::{get, get_json, post_with, query};
 use crate::net::{SmallDisk, enter};
+use crate::receiver::Receiver;
 use crate::remote_write::{compress, encode_series, write};
 use crate::running::Running;
+
+/// What the messages about a full disk contain.
+const NO_SPACE: &str = "no space left on the disk";
 
 /// Pushes ten random samples for each of 500 series. The process may refuse them while it starts.
 fn push(port: u16) {
@@ -129,12 +138,145 @@ fn a_single_process_starts_on_a_full_disk_and_stores_samples_once_there_is_room(
     let (running, port) = start();
     wait_until("the sample is read", TIMEOUT, || query(port, "before")["data"]["result"].get(0).cloned());
     let (status, message) = push(port, "refused");
-    assert!(status == 503 && message.contains("no space left on the disk"), "{status}: {message}");
+    assert!(status == 503 && message.contains(NO_SPACE), "{status}: {message}");
     disk.make_room();
     wait_until("a sample is stored again", TIMEOUT, || (push(port, "after").0 == 204).then_some(()));
     wait_until("the reserve is set aside again", TIMEOUT, has_reserve);
     drop(running);
     disk.remove();
+}
+
+#[test]
+fn a_single_process_goes_on_while_another_program_takes_all_free_space() {
+    if !enter("disk_space::a_single_process_goes_on_while_another_program_takes_all_free_space") {
+        return;
+    }
+    let (folder, disk) = small_disk();
+    let folder = folder.path();
+    let alertmanager = Receiver::start();
+    let address = format!("static_configs: [{{targets: ['127.0.0.1:{}']}}]", alertmanager.port);
+    let config = format!(
+        "global: {{scrape_interval: 1s, evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
+         scrape_configs: [{{job_name: any, {address}}}]\nalerting: {{alertmanagers: [{{{address}}}]}}"
+    );
+    fs::write(folder.join("prometheus.yml"), config).unwrap();
+    fs::write(
+        folder.join("rules.yml"),
+        "groups: [{name: g, rules: [{alert: Down, expr: 'max_over_time(up[5s]) == 0'}]}]",
+    )
+    .unwrap();
+    let flags = "--web.enable-pushgateway --web.enable-influx-receiver --web.enable-otlp-receiver --shards=3 \
+                 --storage.max-replay-bytes=256KiB --rules.alert.resend-delay=1s";
+    let flags = Vec::from_iter(FLAGS.into_iter().chain(flags.split_whitespace()));
+    let mut pusher = Pusher::default();
+    let (mut running, mut port) = Running::single(folder, &flags);
+    // In the first round, the log has allocated room in advance. In the second one it has not, because it was opened on a full disk.
+    for _ in 0..2 {
+        wait_until("a sample is stored", TIMEOUT, || pusher.push(port).is_none().then_some(()));
+        wait_until("the alert fires", TIMEOUT, || is_firing(port).then_some(()));
+        let (since_ms, until_ms) = while_taking_all_space(&folder.join("data"), || {
+            let message = wait_until("a push is refused", TIMEOUT, || pusher.push(port));
+            assert!(message.contains(NO_SPACE), "{message}");
+            let since_ms = Clock::system().wall_ms();
+            wait_until("the outage is reported for longer than the range of the alert", TIMEOUT, || {
+                check_refusals(port);
+                pusher.check_stored(port);
+                assert!(is_firing(port));
+                let mut late = alertmanager.timed_documents().into_iter().filter(|(ms, _)| *ms > since_ms + 10_000);
+                late.find(|(_, alerts)| alerts.to_string().contains(NO_SPACE))
+            });
+            (since_ms, Clock::system().wall_ms())
+        });
+        wait_until("a sample is stored again", TIMEOUT, || pusher.push(port).is_none().then_some(()));
+        let seconds = (until_ms - since_ms) / 1000;
+        let scrapes = format!("count_over_time(up[{seconds}s] @ {}) >= {}", until_ms / 1000, seconds / 2);
+        wait_until("the scrapes are delivered", TIMEOUT, || query(port, &scrapes)["data"]["result"].get(0).cloned());
+
+        // A killed process would leave the room that its log has allocated to the next start.
+        assert!(Command::new("kill").arg(running.process.id().to_string()).status().unwrap().success());
+        assert!(running.process.wait_for_end("the process stops").success());
+        disk.fill();
+        (running, port) = Running::single(folder, &flags);
+        pusher.check_stored(port);
+        check_refusals(port);
+        disk.make_room();
+    }
+    drop(running);
+    disk.remove();
+}
+
+/// Pushes numbered series, and remembers those that were acknowledged.
+#[derive(Default)]
+struct Pusher {
+    sent_count: u64,
+    acknowledged: BTreeSet<String>,
+}
+
+impl Pusher {
+    /// Returns the message of a refusal. The other samples make the log grow, and snapshots due.
+    fn push(&mut self, port: u16) -> Option<String> {
+        push(port);
+        self.sent_count += 1;
+        let number = self.sent_count.to_string();
+        match write(port, &[("__name__", "numbered"), ("n", &number)], &[(1.0, Clock::system().wall_ms())], &[]) {
+            (204, _) => {
+                self.acknowledged.insert(number);
+                None
+            }
+            (503, message) => Some(message),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn check_stored(&self, port: u16) {
+        let answer = query(port, "last_over_time(numbered[1h])");
+        let series = answer["data"]["result"].as_array().expect("the query is answered");
+        let stored = BTreeSet::from_iter(series.iter().map(|it| it["metric"]["n"].as_str().unwrap().to_owned()));
+        assert!(stored.is_superset(&self.acknowledged), "{stored:?} lacks some of {:?}", self.acknowledged);
+    }
+}
+
+/// Checks that the process is ready, and that each protocol gets its refusal long before a write would time out.
+fn check_refusals(port: u16) {
+    for path in ["/-/healthy", "/-/ready", "/api/v1/targets", "/api/v1/status/runtimeinfo"] {
+        assert_eq!(get(port, path).unwrap().0, 200, "{path}");
+    }
+    let began_ms = Clock::system().wall_ms();
+    let otlp = format!(
+        r#"{{"resourceMetrics": [{{"scopeMetrics": [{{"metrics": [{{"name": "m", "gauge": {{"dataPoints":
+            [{{"timeUnixNano": "{began_ms}000000", "asDouble": 1}}]}}}}]}}]}}]}}"#
+    );
+    let answers = [
+        write(port, &[("__name__", "m")], &[(1.0, began_ms)], &[]),
+        post_with(port, "/api/v1/otlp/v1/metrics", &[("Content-Type", "application/json")], otlp.as_bytes()).unwrap(),
+        post_with(port, "/write", &[], b"m value=1\n").unwrap(),
+        post_with(port, "/metrics/job/batch", &[], b"m 1\n").unwrap(),
+    ];
+    for (status, message) in answers {
+        assert!(status == 503 && message.contains(NO_SPACE), "{status}: {message}");
+    }
+    assert!(Clock::system().wall_ms() - began_ms < 5000);
+}
+
+fn is_firing(port: u16) -> bool {
+    get_json(port, "/api/v1/alerts").unwrap_or(Value::Null)["data"]["alerts"][0]["state"] == "firing"
+}
+
+/// Runs `during` beside a thread that takes every byte that becomes free in a folder, and then frees these bytes.
+fn while_taking_all_space<T>(folder: &Path, during: impl FnOnce() -> T) -> T {
+    let path = folder.join("other-program");
+    let mut file = fs::File::create(&path).unwrap();
+    let outcome = std::thread::scope(|scope| {
+        let (_running, stopped) = channel::<()>();
+        scope.spawn(move || {
+            while stopped.recv_timeout(Duration::from_millis(1)) == Err(RecvTimeoutError::Timeout) {
+                while file.write_all(&[0; 4096]).is_ok() {}
+            }
+        });
+        during()
+    });
+    fs::remove_file(path).unwrap();
+    outcome
 }
 
 /// A folder whose data directory is a disk of 64 MiB. Needs the namespaces of [`enter`].
