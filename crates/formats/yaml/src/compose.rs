@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError, Span, StructureStyle, Tag, options};
 
-use crate::node::{Content, Node};
+use crate::node::{Content, INVALID_MERGE, Node};
 
 /// Why a text is not valid YAML.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -196,6 +196,13 @@ struct Open {
     weight: u64,
 }
 
+impl Open {
+    /// Whether the next node is the value of a merge key.
+    fn awaits_merge(&self) -> bool {
+        self.is_mapping && self.children.len() % 2 == 1 && self.children.last().is_some_and(|key| key.is_merge())
+    }
+}
+
 impl Composer {
     /// Reads the wanted documents of a text.
     fn read(&mut self, text: &str) -> Result<(), ScanError> {
@@ -264,6 +271,10 @@ impl Composer {
                 let Some((target, weight)) = self.anchors.get(&anchor_id).cloned() else {
                     return Err(error_at(span, "anchor value contains itself".to_owned()));
                 };
+                // Go merges a list of aliases, but not an alias of a list.
+                if matches!(target.content, Content::Sequence(_)) && self.open.last().is_some_and(Open::awaits_merge) {
+                    return Err(error_at(span, INVALID_MERGE.to_owned()));
+                }
                 self.add(target, weight, span)
             }
             Event::UnresolvedAlias { name, .. } => Err(error_at(span, format!("unknown anchor '{name}' referenced"))),
@@ -436,6 +447,7 @@ mod tests {
         let repeated = format!("- &a {}\n{}", "x".repeat(200_000), "- *a\n".repeat(100));
         assert!(message(&repeated).contains("excessive aliasing"));
         assert_eq!(message("x: 1\ny: *nobody\n"), "yaml: line 2: unknown anchor 'nobody' referenced");
+        assert_eq!(message("x: &x [{}]\ny: {<<: *x}"), format!("yaml: line 2: {INVALID_MERGE}"));
         assert_eq!(message("x: &x [*x]"), "yaml: line 1: anchor value contains itself");
         assert!(message(&"- ".repeat(1000)).ends_with("exceeded max depth of 100"));
         assert!(message(&"[".repeat(1000)).ends_with("exceeded max depth of 100"));

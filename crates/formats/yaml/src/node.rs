@@ -95,8 +95,10 @@ impl Node {
     /// Whether this is null.
     pub fn is_null(&self) -> bool {
         match (&self.content, self.tag.as_deref()) {
-            (_, Some(tag)) => tag == "tag:yaml.org,2002:null",
-            (Content::Scalar { text, is_plain: true }, None) => matches!(&**text, "" | "~" | "null" | "Null" | "NULL"),
+            (Content::Scalar { text, is_plain: true }, None)
+            | (Content::Scalar { text, .. }, Some("tag:yaml.org,2002:null")) => {
+                matches!(&**text, "" | "~" | "null" | "Null" | "NULL")
+            }
             _ => false,
         }
     }
@@ -104,11 +106,20 @@ impl Node {
     /// Whether this is the merge key `<<`.
     pub(crate) fn is_merge(&self) -> bool {
         match (&self.content, self.tag.as_deref()) {
-            (Content::Scalar { text, is_plain }, tag) => {
-                &**text == MERGE && (*is_plain || tag == Some("tag:yaml.org,2002:merge"))
-            }
+            (Content::Scalar { text, is_plain: true }, None | Some("!"))
+            | (Content::Scalar { text, .. }, Some("tag:yaml.org,2002:merge")) => &**text == MERGE,
             _ => false,
         }
+    }
+
+    /// This key with a mark that its mapping has had the key before, on `first_line`. Reading a marked key is a mistake.
+    pub(crate) fn marked_as_repeated(&self, first_line: usize) -> Self {
+        Self { tag: Some(format!("{REPEATED_TAG}{first_line}").into()), ..self.clone() }
+    }
+
+    /// The line of the first key with this name, if this key is [marked](Self::marked_as_repeated).
+    pub(crate) fn repeats_line(&self) -> Option<usize> {
+        self.tag.as_deref()?.strip_prefix(REPEATED_TAG)?.parse().ok()
     }
 
     /// The mappings in the value of a merge key, in order of precedence. In an invalid document, they are other nodes.
@@ -119,6 +130,9 @@ impl Node {
 }
 
 const MERGE: &str = "<<";
+const REPEATED_TAG: &str = "repeats line ";
+/// The message of Go's libraries about the value of a merge key.
+pub(crate) const INVALID_MERGE: &str = "map merge requires map or sequence of maps as the value";
 
 #[cfg(test)]
 mod tests {

@@ -131,6 +131,10 @@ impl Reader {
 
     /// The text of the scalar `node`, whatever its type. Reports a mistake if it is not valid for a `T`.
     pub fn text<T: Text>(&mut self, node: &Node) -> Option<String> {
+        if let Some((key, first_line)) = node.text().zip(node.repeats_line()) {
+            self.misshapen(node, format!("mapping key {} already defined at line {first_line}", go_compat::quote(key)));
+            return None;
+        }
         match self.scalar(node, T::GO_TYPE)? {
             Scalar::Text(text) => Some(text.into_owned()),
             Scalar::Bytes(bytes) => {

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::Value;
 use crate::mistake::MistakeKind;
-use crate::node::{Content, Node};
+use crate::node::{Content, INVALID_MERGE, Node};
 use crate::output::Output;
 use crate::reader::{At, Reader};
 
@@ -88,7 +88,7 @@ fn read_keys<R: Record>(record: &mut R, node: &Node, reader: &mut Reader) {
             // The last one to be read wins: go backwards, since the first mapping of a list has precedence.
             let merged: Vec<_> = value_node.merged().collect();
             if merged.iter().any(|merged| !matches!(merged.content, Content::Mapping(_))) {
-                reader.invalid(value_node, "yaml: map merge requires map or sequence of maps as the value");
+                reader.invalid(value_node, format!("yaml: {INVALID_MERGE}"));
                 continue;
             }
             merged.into_iter().rev().for_each(|merged| read_keys(record, merged, reader));
