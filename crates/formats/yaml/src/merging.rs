@@ -110,8 +110,9 @@ mod tests {
     /// The mistakes in a rule. Without a library, it is read as `yaml.v2` does.
     fn mistakes(library: Option<Library>, text: &str) -> Vec<String> {
         let node = parse(text).unwrap().unwrap();
+        let node = library.map_or(node.clone(), |library| library.resolve(&node));
         let mut reader = Reader::default();
-        reader.read(&library.map_or(node.clone(), |library| library.resolve(&node)), &mut Rule::default());
+        reader.read(&node, &mut Rule::default());
         reader.finish(()).err().into_iter().flat_map(|all| all.0).map(|mistake| mistake.to_string()).collect()
     }
 
