@@ -164,9 +164,10 @@ async fn only_a_series_with_further_external_labels_replaces_a_result() {
 #[tokio::test(start_paused = true)]
 async fn other_sites_other_tenants_and_other_central_rules_replace_no_result() {
     let world = World::new();
-    Sender::start(&world, EAST, &[UP, RAW, "cores,namespace=other 1"]);
-    Sender::start(&world, "cluster=west,prometheus=main", &[UP, RAW, RECORDED]);
-    Sender::start_for(&world, TenantId::new("other").unwrap(), EAST, &[UP, RAW, RECORDED]);
+    let east = "cluster=east,prometheus=main,region=eu";
+    Sender::start(&world, east, &[UP, RAW, "cores,namespace=other 1"]);
+    Sender::start(&world, "cluster=west,prometheus=main,region=eu", &[UP, RAW, RECORDED]);
+    Sender::start_for(&world, TenantId::new("other").unwrap(), east, &[UP, RAW, RECORDED]);
     let finer = "{record: cores, expr: 'sum by (cluster, namespace, prometheus) (requested{cluster=`east`})'}";
     let ruler = world.start(&format!("{RULE}, {finer}"), HOUR);
     world.sleep(4).await;
@@ -198,6 +199,7 @@ async fn a_new_external_label_does_not_interrupt_the_omission() {
     east.0.lock().external = "cluster=east,prometheus=main,region=eu";
     world.sleep(10).await;
     assert_always(&world, &ruler, 12, "cores{prometheus=''}", None).await;
+    assert_eq!(omitted(&ruler), [("east".to_owned(), 1)].into());
 }
 
 #[tokio::test(start_paused = true)]
@@ -227,9 +229,10 @@ async fn without_such_pushes_one_search_in_each_interval_covers_all_rules() {
     let world = World::new();
     Sender::start(&world, EAST, &[UP, RAW]);
     let rules: Vec<_> = (0..10).map(|number| RULE.replace("cores", &format!("cores{number}"))).collect();
-    let _ruler = world.start(&rules.join(", "), HOUR);
+    let ruler = world.start(&rules.join(", "), HOUR);
     world.sleep(5).await;
     let before = world.storage.pushed_selections();
     world.sleep(5).await;
     assert_eq!(world.storage.pushed_selections() - before, 20);
+    assert_always(&world, &ruler, 5, "cores9", Some(6.0)).await;
 }

@@ -77,11 +77,18 @@ impl FakeStorage {
             batch.begin(labels.borrowed());
             batch.add_sample(time_ms, Value::Float(*value), 0);
         }
-        let mut encoded = distributor::samples_of_claim(tenant, batch.iter(), PushSettings::default()).unwrap();
-        record::add_labels(&mut encoded, 0..samples.len() as u32, |at| batch.get(at as usize).labels);
+        let settings = PushSettings { out_of_order_window: Duration::from_secs(86_400), ..PushSettings::default() };
+        // The series are named by their labels instead of fingerprints, which only a leader resolves.
+        let encoded = entry::Samples {
+            series: Some(record::encode_series(&Vec::from_iter(batch.iter().map(|series| series.labels)))),
+            references: None,
+            float_counts: vec![1; samples.len()],
+            ..distributor::samples_of_claim(tenant, batch.iter(), settings).unwrap()
+        };
         let record = Some(entry::record::Record::Samples(encoded));
         let record = entry::Record { tenant: tenant.to_string(), record, ..entry::Record::default() };
-        assert_eq!(apply(&mut self.shard.lock(), vec![record]).outcome(), entry::Outcome::Stored);
+        let answer = apply(&mut self.shard.lock(), vec![record]);
+        assert_eq!((answer.outcome(), answer.too_old + answer.out_of_order), (entry::Outcome::Stored, 0));
     }
 
     /// How many selections have asked only for pushed series of other metrics than `up`.
