@@ -80,7 +80,9 @@ impl Election {
         if self.terms().any(|term| term.replica == replica && distance(&term, time_ms) <= rounding_ms.unsigned_abs()) {
             return Verdict::Stored;
         }
-        let recent = self.oldest_recent_ms(replica, time_ms)..=time_ms.saturating_add(self.overdue_ms());
+        // The last success of this replica may cover the other one's next scrape, so that only the scrape after that one is stored.
+        let takeover_ms = time_ms.saturating_add(self.interval_ms).saturating_add(self.overdue_ms());
+        let recent = self.oldest_recent_ms(replica, time_ms)..=takeover_ms;
         let others = self.last_scrapes.iter().filter(|last| last.replica != replica);
         let working = others.filter(|last| last.succeeded_ms > self.lost_target_ms(last));
         let other_success_ms = working.filter_map(|last| last.succeeded_ms).filter(|it| recent.contains(it)).max();
