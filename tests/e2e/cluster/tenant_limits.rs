@@ -285,5 +285,5 @@ scrape_configs:
     lift.args(["ctl", "tenant", "set", &format!("--url=http://127.0.0.1:{port}"), "max_label_value_length: 0"]);
     assert!(lift.output().unwrap().status.success());
     wait_until("the limit is lifted", TIMEOUT, || (push("pushed", &format!("long={long}")).0 == 204).then_some(()));
-    assert_refused(push("huge", &format!("long={}", "x".repeat(20 << 20))), 400, "the fixed limit for all labels");
+    assert_refused(push("huge", &format!("long={}", "x".repeat(3 << 20))), 400, "the fixed limit for all labels");
 }

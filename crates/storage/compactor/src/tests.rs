@@ -171,6 +171,7 @@ async fn series_with_very_long_names_are_merged_into_files_with_short_entries() 
         let contents = series.map(|labels| (labels, [(end_ms - 1, (Value::Float(1.0), 0))].into()));
         cluster.ship(ShardId(shard), end_ms, vec![("a", contents.into())]).await;
     }
+    let _worker = cluster.start_worker(cluster.bucket.clone(), false);
     cluster.wait_until(|state| state.blocks.is_empty()).await;
     let state = cluster.meta.state();
     let runs = Manifests::new(cluster.bucket.clone()).runs(&state, &tenant(), TimeRange::ALL).await.unwrap();
