@@ -144,8 +144,10 @@ fn a_centre_without_its_gateway_does_not_resolve_an_alert_that_combines_sites() 
     let expression = format!("max by (target) (max_over_time(scrape_samples_scraped[20s])) > {FINE}");
     let rules = json!([{"alert": "Large", "expr": expression}]);
     let pages = Pages::start(TARGETS.len(), FINE);
+    // With equal delays, each wrong message could be corrected before Alertmanager notifies.
+    let flags = ["--rules.alert.resend-delay=15s", "--rules.alert.resend-delay=5s"];
     let [(healthy, _first_scraper), (mut blind, _second_scraper)] =
-        [(); 2].map(|()| start_centre(&pages, alerting, &rules, "--rules.alert.resend-delay=5s"));
+        flags.map(|flags| start_centre(&pages, alerting, &rules, flags));
     let states = || notifications(&pager, TARGETS[0]).into_iter().map(|(_, state)| state).collect::<Vec<_>>();
     let wait_for_firing = |centre: &Centre, count: f64| {
         wait_until("the centre has the alerts", TIMEOUT, || {
