@@ -57,7 +57,6 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     cluster.wait_for_scrapes(3 * TARGETS);
     assert!(!has_refused(&cluster), "the fleet fits into the budget");
     let before = resident(&cluster);
-    let monitor = Monitor::of_cluster(&cluster);
 
     cluster.scrape_also("crowd", start_crowd());
     wait_until("new series are refused", TIMEOUT, || has_refused(&cluster).then_some(()));
@@ -65,8 +64,10 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
         cluster.wait_for_more_scrapes(2 * TARGETS);
         heads_stay_small(&cluster, stored(&cluster));
     }
-    monitor.wait_for_alerts(&["RingwoodSeriesExploding"]);
-    drop(monitor);
+    wait_until("the crowd is the culprit", TIMEOUT, || {
+        let is_named = |name: &&str| cluster.log(name).contains("the metric crowd");
+        ["ingester-1", "ingester-2", "ingester-3"].iter().any(is_named).then_some(())
+    });
     check(&cluster, &fleet);
     let crowded = resident(&cluster);
     let stored_before = stored(&cluster);
