@@ -91,7 +91,8 @@ fn every_name_fits_its_limit() {
     }
     for preset in std::fs::read_dir(chart().join("presets")).unwrap() {
         let preset = preset.unwrap().path();
-        let values = "{clusterName: east, edge: {gateway: 'centre:9095'}}";
+        let is_edge = preset.ends_with("edge.yaml");
+        let values = if is_edge { "{clusterName: east, edge: {gateway: 'centre:9095'}}" } else { "" };
         check_limits(&render(&LONGEST[..34], values, &["--values", preset.to_str().unwrap()]).unwrap());
     }
 }
