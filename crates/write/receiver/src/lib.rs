@@ -8,7 +8,7 @@
 //! # use series::Budget;
 //! fn read(body: &[u8], now: Timestamp, budget: &Budget) -> Result<Received, Refusal> {
 //!     let mut received = Received::new(Protocol::RemoteWrite2, now, false);
-//!     let mut memory = RequestMemory::new(budget, budget.limit());
+//!     let mut memory = RequestMemory::new(budget);
 //!     memory.grow(body.len() as u64)?;
 //!     receiver::read_remote_write(body, false, &mut received, &mut memory)?;
 //!     Ok(received)

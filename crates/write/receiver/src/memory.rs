@@ -16,7 +16,7 @@ const CHARGE_STEP_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub struct RequestMemory {
     charge: Charge,
-    /// The memory for all requests together.
+    /// The most that the request can get, if it is the only one.
     limit_bytes: u64,
     /// What the request needs so far. It exceeds the charge once the budget has had no room.
     needed_bytes: u64,
@@ -25,14 +25,14 @@ pub struct RequestMemory {
 }
 
 impl RequestMemory {
-    /// Begins a request. `budget` is its part of the memory for all requests, which has `limit_bytes`.
-    pub fn new(budget: &Budget, limit_bytes: u64) -> Self {
-        Self { charge: budget.empty_charge(), limit_bytes, needed_bytes: 0, text_bytes: 0 }
+    /// Begins a request. `budget` is the part of the memory for pushes that its tenant may use.
+    pub fn new(budget: &Budget) -> Self {
+        Self { charge: budget.empty_charge(), limit_bytes: budget.limit(), needed_bytes: 0, text_bytes: 0 }
     }
 
     /// Begins a request that has only the limits of a single request, for tests.
     pub fn unlimited() -> Self {
-        Self::new(&Budget::unlimited(), u64::MAX)
+        Self::new(&Budget::unlimited())
     }
 
     /// The number of bytes charged.
@@ -86,7 +86,7 @@ impl RequestMemory {
         let Self { needed_bytes, limit_bytes, .. } = self;
         if needed_bytes > limit_bytes {
             return Err(Refusal::TooLarge(format!(
-                "the request needs at least {needed_bytes} bytes of memory, and the share of --memory.limit for all pushes is \
+                "the request needs at least {needed_bytes} bytes of memory, and the share of --memory.limit for a tenant's pushes is \
                  {limit_bytes} bytes: send fewer series at a time, or raise --memory.limit"
             )));
         }
@@ -252,7 +252,7 @@ mod tests {
                 let budget = Budget::new(LIMIT_BYTES);
                 let _others = budget.charge(other_bytes, String::new).unwrap();
                 let mut received = Received::new(protocol, Timestamp(0), false);
-                let outcome = read(count, &mut received, &mut RequestMemory::new(&budget, LIMIT_BYTES));
+                let outcome = read(count, &mut received, &mut RequestMemory::new(&budget));
                 let kept = received.series.iter().count().max(received.metadata.len());
                 assert!(count < 100 || kept < 100, "{name}: {kept} series are kept without memory for them");
                 outcome
@@ -261,18 +261,20 @@ mod tests {
             assert!(matches!(beside(7_000_000, 60), Err(Refusal::Busy(_))), "{name}");
             for other_bytes in [0, 7_000_000] {
                 let Err(Refusal::TooLarge(fault)) = beside(other_bytes, 300) else { panic!("{name}, {other_bytes}") };
-                assert!(fault.contains("--memory.limit for all pushes is 10000000 bytes"), "{name}: {fault}");
+                assert!(fault.contains("--memory.limit for a tenant's pushes is 10000000 bytes"), "{name}: {fault}");
             }
         }
     }
 
     #[test]
-    fn the_parts_of_a_request_count_together_against_the_memory_of_all_tenants() {
-        let of_tenant = Budget::new(100).limited_part(75);
-        let mut memory = RequestMemory::new(&of_tenant, 100);
+    fn the_parts_of_a_request_count_together_against_the_memory_of_its_tenant() {
+        let whole = Budget::new(100);
+        let _of_others = whole.charge(30, String::new).unwrap();
+        let of_tenant = whole.limited_part(75);
+        let mut memory = RequestMemory::new(&of_tenant);
         assert_eq!(memory.grow(60), Ok(()));
-        assert!(matches!(memory.grow(40), Err(Refusal::Busy(_))));
-        assert!(matches!(memory.grow(1), Err(Refusal::TooLarge(fault)) if fault.contains("at least 101 bytes")));
+        assert!(matches!(memory.grow(15), Err(Refusal::Busy(_))));
+        assert!(matches!(memory.grow(1), Err(Refusal::TooLarge(fault)) if fault.contains("at least 76 bytes")));
         drop(memory);
         assert_eq!(of_tenant.used(), 0);
     }

@@ -62,7 +62,7 @@ pub(crate) fn compression_of(headers: &HeaderMap) -> Result<Compression, Refusal
 /// If it names several tenants, if it is too large, or if there is no memory for it at the moment.
 pub(crate) async fn read_body(app: &App, caller: &Caller, mut body: Body) -> Result<(Bytes, RequestMemory), Refusal> {
     let budget = app.receiving.budget(tenant_of(caller)?, app.clock.now())?;
-    let mut memory = RequestMemory::new(&budget, app.config.receiving_memory.bytes());
+    let mut memory = RequestMemory::new(&budget);
     let mut read = BytesMut::new();
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(Refusal::invalid)?;
