@@ -231,7 +231,7 @@ fn builder_for<B: Builder>(config: &BucketConfig, variables: Vec<(String, String
 fn check_endpoints<B: Builder>(builder: &B) -> Result<(), Failure> {
     for key in B::ENDPOINTS {
         let Some(endpoint) = builder.get(key).filter(|endpoint| !endpoint.is_empty()) else { continue };
-        let uri = endpoint.trim().parse::<http::Uri>();
+        let uri = endpoint.parse::<http::Uri>();
         if !uri.is_ok_and(|uri| matches!(uri.scheme_str(), Some("http" | "https"))) {
             return Err(Failure::Endpoint { setting: key.as_ref().to_owned() });
         }
@@ -285,9 +285,13 @@ fn configured<B: Builder>(config: &BucketConfig, variables: &[(String, String)],
     let timeout = (timeout, format!("{}s", NO_TIMEOUT.as_secs()));
     let defaults = B::DEFAULTS.iter().map(|(key, value)| (*key, (*value).to_owned()));
     let values = defaults.chain(inherited).chain([timeout]).chain(own);
-    let builder =
-        values.fold(B::of_bucket(bucket, retries(config), connector), |builder, (key, value)| builder.set(key, value));
-    let is_plain = B::ENDPOINTS.iter().any(|key| builder.get(key).is_some_and(|url| url.starts_with("http://")));
+    let builder = values.fold(B::of_bucket(bucket, retries(config), connector), |builder, (key, value)| {
+        // A variable from a Kubernetes secret often ends with a line break, with which each request would fail.
+        let is_endpoint = B::ENDPOINTS.iter().any(|endpoint| endpoint.as_ref() == key.as_ref());
+        builder.set(key, if is_endpoint { value.trim().to_owned() } else { value })
+    });
+    let mut endpoints = B::ENDPOINTS.iter().filter_map(|key| builder.get(key));
+    let is_plain = endpoints.any(|url| url.to_ascii_lowercase().starts_with("http://"));
     Ok(if is_plain && !is_decided { builder.set(allow_http, "true".to_owned()) } else { builder })
 }
 

@@ -94,6 +94,16 @@ fn a_plain_http_endpoint_enables_http() {
 }
 
 #[test]
+fn an_endpoint_may_have_white_space_around_it_and_a_scheme_in_capitals() {
+    for endpoint in ["http://localhost:9000\n", " http://localhost:9000", "HTTP://localhost:9000"] {
+        let variables = [("AWS_ENDPOINT".to_owned(), endpoint.to_owned())];
+        let builder: AmazonS3Builder = configured(&BucketConfig::new("s3://a"), &variables, &Files::new()).unwrap();
+        assert_eq!(builder.get(&AmazonS3ConfigKey::Endpoint).as_deref(), Some(endpoint.trim()));
+        assert_eq!(builder.get(&AmazonS3Builder::allow_http()).as_deref(), Some("true"), "{endpoint:?}");
+    }
+}
+
+#[test]
 fn an_endpoint_without_a_scheme_is_refused() {
     fn check_setting<B: Builder>(name: &str) {
         let refusal = |variables: &str, settings: &str| {
