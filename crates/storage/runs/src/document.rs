@@ -61,7 +61,7 @@ pub(crate) async fn read<T>(
     }
 }
 
-/// Reads a document that has two copies.
+/// Reads a document that has two copies. It is reported as damaged only if both copies are.
 pub(crate) async fn read_any<T>(
     bucket: &Bucket,
     key: &str,
@@ -70,6 +70,8 @@ pub(crate) async fn read_any<T>(
     let [first, second] = copies_of(key);
     match read(bucket, &first, parse).await {
         Err(RunsError::Damaged { .. }) => read(bucket, &second, parse).await,
+        // Some stores answer 503 for an object that they have lost.
+        Err(unreadable) => read(bucket, &second, parse).await.or(Err(unreadable)),
         read => read,
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use bucket::{Bucket, BucketConfig};
+use bucket::{Bucket, BucketConfig, Fault, Faults, Operation};
 use cluster_state::{Change, ClusterState, RunHistory};
 use model::{BlockId, ShardId, TenantId, TimeRange, Timestamp};
 use stdx::{Clock, Rng};
@@ -109,6 +109,24 @@ async fn a_manifest_survives_the_loss_of_one_copy() {
     bucket.delete("runs/m.copy").await.unwrap();
     let error = Manifests::new(bucket).load(&reference).await.unwrap_err();
     assert_eq!(error.to_string(), "runs/m.copy: it is missing");
+}
+
+#[tokio::test]
+async fn a_manifest_is_read_from_its_copy_if_the_store_fails_to_read_it() {
+    struct Unreadable(String);
+    impl Faults for Unreadable {
+        fn next(&self, _: Operation, key: &str) -> Fault {
+            if key == self.0 { Fault::Denied } else { Fault::None }
+        }
+    }
+    let bucket = bucket();
+    let reference = catalog(1).manifests.remove(0);
+    Manifests::new(bucket.clone()).write(&reference.key, manifest()).await.unwrap();
+    let failing = bucket.with_faults(Arc::new(Unreadable(reference.key.clone())));
+    assert_eq!(*Manifests::new(failing.clone()).load(&reference).await.unwrap(), manifest());
+    bucket.delete("runs/m.copy").await.unwrap();
+    let error = Manifests::new(failing).load(&reference).await.unwrap_err();
+    assert!(matches!(error, RunsError::Bucket(_)), "the first copy may be intact: {error}");
 }
 
 #[tokio::test]
