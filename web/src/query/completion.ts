@@ -6,7 +6,7 @@ import { EqlSingle as EQUAL } from "@prometheus-io/lezer-promql";
 
 import { ask } from "../api/client.ts";
 import type { Metadata } from "../api/types.ts";
-import { quote } from "../text/series.ts";
+import { containing, labelName, quote } from "../text/series.ts";
 
 /** The maximum number of names in one answer. */
 const MAX_NAMES = 500;
@@ -32,14 +32,13 @@ class Client implements PrometheusClient {
   labelValues(label: string, metric?: string, matchers: LabelMatcher[] = []): Promise<string[]> {
     const others = matchers.filter((matcher) => matcher.name !== label && matcher.value !== "");
     // The library numbers the operators as the grammar does; equality is what people type first.
-    const texts = others.filter((matcher) => matcher.type === EQUAL).map(({ name, value }) => `${name}=${quote(value)}`);
+    const texts = others.filter((matcher) => matcher.type === EQUAL).map(({ name, value }) => `${labelName(name)}=${quote(value)}`);
     if (metric) texts.push(`__name__=${quote(metric)}`);
     return this.names(`label/${encodeURIComponent(label)}/values`, { "match[]": texts.length ? [`{${texts.join(",")}}`] : [] });
   }
 
   metricNames(typed = ""): Promise<string[]> {
-    const pattern = `(?i).*${typed.replace(/[^\w:]/g, "")}.*`;
-    return this.names("label/__name__/values", { "match[]": typed ? [`{__name__=~${quote(pattern)}}`] : [] });
+    return this.names("label/__name__/values", { "match[]": typed ? [`{__name__=~${quote(containing(typed))}}`] : [] });
   }
 
   async metricMetadata(): Promise<Record<string, Metadata[]>> {

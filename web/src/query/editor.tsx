@@ -65,7 +65,7 @@ const breaks = EditorView.decorations.compute(["doc"], ({ doc }) => {
 const help = hoverTooltip(async (view, position) => {
   const node = syntaxTree(view.state).resolveInner(position, 1);
   const word = view.state.sliceDoc(node.from, node.to);
-  if (!/^[\w:]+$/.test(word)) return null;
+  if (!/^[\p{L}\d_:.]+$/u.test(word)) return null;
   const metric = FUNCTIONS[word] ? undefined : await metricHelp(word);
   const text = FUNCTIONS[word] ?? (metric && [metric.type, metric.help, metric.unit && `Unit: ${metric.unit}.`].filter(Boolean).join(". "));
   if (!text) return null;

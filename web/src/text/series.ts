@@ -16,6 +16,12 @@ export function anyOf(names: readonly string[]): string {
   return names.map(literal).join("|");
 }
 
+/** A regular expression for the names that contain the words of a text, in any case: `http.ser` finds `http.server.active`. */
+export function containing(text: string): string {
+  const words = text.match(/[\p{L}\d_:]+/gu) ?? [];
+  return `(?i).*${words.map((word) => `${word}.*`).join("")}`;
+}
+
 export function labelName(name: string): string {
   return PLAIN_LABEL.test(name) ? name : quote(name);
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { formatDuration, parseDuration, roughDuration } from "../../src/text/duration.ts";
 import { bytes, short } from "../../src/text/number.ts";
-import { selector } from "../../src/text/series.ts";
+import { containing, selector } from "../../src/text/series.ts";
 import { formatTime, parseTime, startOfUtcDay, utcDay } from "../../src/text/time.ts";
 import { pieces } from "../../src/text/wrapping.ts";
 
@@ -40,6 +40,15 @@ test("selectors are quoted where necessary", () => {
   assert.equal(selector({ __name__: "up", job: 'a"b\\c\n' }), 'up{job="a\\"b\\\\c\\n"}');
   assert.equal(selector({ __name__: "my.metric", "a.b": "" }), '{"my.metric", "a.b"=""}');
   assert.equal(selector({}), "{}");
+});
+
+test("completion finds names with dots and with letters outside of ASCII", () => {
+  const finds = (typed: string, name: string) => new RegExp(`^${containing(typed).replace("(?i)", "")}$`, "iu").test(name);
+  for (const name of ["http.server.active", "größe_bytes", "job:up:sum", "disk (used) [%]"]) {
+    for (let length = 0; length <= name.length; length++) assert.ok(finds(name.slice(0, length), name), name.slice(0, length));
+  }
+  assert.ok(finds("SERVER.a", "http.server.active"));
+  assert.ok(!finds("http.cli", "http.server.active"));
 });
 
 test("times are read as people write them", () => {
