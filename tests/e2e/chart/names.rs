@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::api_server::in_cluster;
 use crate::release::{Release, UPGRADE, chart, items};
@@ -129,6 +129,21 @@ fn a_release_keeps_names_that_were_cut_without_a_hash_and_does_not_take_those_of
     let upgrade = |name| in_cluster(&present.objects, |arguments| render(name, "", &[arguments, UPGRADE].concat()));
     assert_eq!(names(&upgrade(LONGEST).unwrap()), names(&present));
     assert!(names(&upgrade(&LONGEST[..52]).unwrap()).is_disjoint(&names(&present)));
+}
+
+#[test]
+fn a_release_that_is_installed_again_finds_its_claims_without_a_hash() {
+    let cut = &LONGEST[..39];
+    let edge = "{mode: edge, clusterName: east, edge: {gateway: 'centre:9095'}}";
+    for (values, volume, component) in [("", "data", "ingester"), (edge, "buffer", "scraper")] {
+        let set = format!("{cut}-{component}");
+        let metadata = json!({"name": format!("{volume}-{set}-0"), "labels": {"app.kubernetes.io/instance": LONGEST}});
+        let claims = [json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata})];
+        let install = |name| in_cluster(&claims, |arguments| render(name, values, arguments));
+        let Some(again) = install(LONGEST) else { return };
+        assert_eq!(name_of(stateful_set(&again, component)), set);
+        assert_ne!(name_of(stateful_set(&install(&LONGEST[..52]).unwrap(), component)), set);
+    }
 }
 
 #[test]

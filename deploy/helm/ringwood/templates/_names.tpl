@@ -19,8 +19,13 @@ hash of that name, so that two releases differ. A release whose objects have the
 {{- $name := $whole | trunc 40 | trimSuffix "-" -}}
 {{- /* Helm allows dots, which the name of a Service can't have. */ -}}
 {{- if or (gt (len $given) 40) (contains "." $given) -}}
-{{- $service := lookup "v1" "Service" (include "ringwood.namespace" .) (printf "%s-scraper" $name) -}}
-{{- if ne (dig "spec" "selector" "app.kubernetes.io/instance" "" $service) .Release.Name -}}
+{{- $namespace := include "ringwood.namespace" . -}}
+{{- $owners := lookup "v1" "Service" $namespace (printf "%s-scraper" $name) | dig "spec" "selector" "app.kubernetes.io/instance" "" | list -}}
+{{- /* After `helm uninstall`, only the claims are left. */ -}}
+{{- range list (printf "data-%s-ingester-0" $name) (printf "buffer-%s-scraper-0" $name) -}}
+{{- $owners = lookup "v1" "PersistentVolumeClaim" $namespace . | dig "metadata" "labels" "app.kubernetes.io/instance" "" | append $owners -}}
+{{- end -}}
+{{- if not (has .Release.Name $owners) -}}
 {{- $name = printf "%s-%s" (replace "." "-" $whole | trunc 30 | trimSuffix "-") (sha256sum $given | trunc 8) -}}
 {{- end -}}
 {{- end -}}
