@@ -7,6 +7,7 @@ use model::{TimeRange, Timestamp, Value};
 use record::{PushedRef, Rejected};
 use series::Samples;
 
+use crate::encoding::granule::Granule;
 use crate::encoding::granules::Granules;
 use crate::encoding::histogram::same_histogram;
 use crate::encoding::sample::Timed;
@@ -15,6 +16,9 @@ use crate::store::time_rules::Appended;
 
 /// The stored samples that are this near to the pushed ones show the interval of their series.
 const SURROUNDINGS: Duration = Duration::from_secs(600);
+/// The surroundings have at most this many granules on each side. They are read for each entry of a request, and a series with
+/// a sample each millisecond would otherwise keep its shard busy for minutes.
+const SURROUNDING_GRANULES: usize = 10;
 /// With fewer stored samples, all intervals between them may be gaps that parallel queues have left.
 const MIN_SAMPLES_FOR_INTERVAL: usize = 9;
 /// This many samples on each side of a staleness marker show the interval of its series.
@@ -122,13 +126,32 @@ impl<'a> Rejections<'a> {
     fn stored(&mut self, series: Option<StandaloneSeries<'_>>, granules: &Granules) -> &Samples {
         self.stored.get_or_insert_with(|| {
             let times = || self.pushed.samples.iter().map(|(time, _)| Timestamp(*time));
-            let range = times().min().zip(times().max()).map(|(first, last)| {
-                TimeRange::inclusive(first.saturating_sub(SURROUNDINGS), last.saturating_add(SURROUNDINGS))
+            let bounds = times().min().zip(times().max());
+            let read = series.zip(bounds).map(|(series, (first, last))| {
+                series.read(with_surroundings(first, last, series.granules()), granules)
             });
-            let read = series.zip(range).map(|(series, range)| series.read(range, granules));
             read.and_then(Result::ok).unwrap_or_default()
         })
     }
+}
+
+/// The range from the `first` to the `last` pushed sample, with its surroundings in a series that has these granules.
+fn with_surroundings(first: Timestamp, last: Timestamp, granules: impl Iterator<Item = Granule>) -> TimeRange {
+    let (earliest, latest) = (first.saturating_sub(SURROUNDINGS), last.saturating_add(SURROUNDINGS));
+    let (mut starts_before, mut ends_after) = (Vec::new(), Vec::new());
+    for granule in granules {
+        let (start, end) = (Timestamp(granule.first), Timestamp(granule.last));
+        if earliest <= start && end < first {
+            starts_before.push(start);
+        } else if last < start && end <= latest {
+            ends_after.push(end);
+        }
+    }
+    starts_before.sort_unstable();
+    ends_after.sort_unstable();
+    let start = starts_before.into_iter().nth_back(SURROUNDING_GRANULES - 1).unwrap_or(earliest);
+    let end = ends_after.into_iter().nth(SURROUNDING_GRANULES - 1).unwrap_or(latest);
+    TimeRange::inclusive(start, end)
 }
 
 /// Whether no scrape is missing between the last of the ascending `times` before `time` and the first one after it.
@@ -168,5 +191,20 @@ impl Spacing {
         };
         // A missing sample leaves two intervals. The margin is for jitter.
         Duration::from_millis(before.abs_diff(*after)) < interval * 3 / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_surroundings_of_a_dense_series_have_few_granules() {
+        let around = |granule_ms: i64| {
+            let granule = |at: i64| Granule { id: 0, first: at * granule_ms, last: (at + 1) * granule_ms - 1 };
+            with_surroundings(Timestamp(50), Timestamp(150), (-10_000..10_000).rev().map(granule))
+        };
+        assert_eq!(around(100), TimeRange::inclusive(Timestamp(-1000), Timestamp(1199)));
+        assert_eq!(around(128_000), TimeRange::inclusive(Timestamp(-599_950), Timestamp(600_150)));
     }
 }
