@@ -65,7 +65,7 @@ pub(super) async fn omit(
 }
 
 /// The series that the sites of some `results` push at a time, reduced to the label names of these results. Series that would lose no
-/// label, or one that is not external, are left out.
+/// external label are left out. A series may lose other labels too, because the site's rule may keep a label such as `instance`.
 async fn replaced_series(
     metric: &str,
     results: &[&Labels],
@@ -90,8 +90,7 @@ async fn replaced_series(
                 continue;
             }
             for names in &name_sets {
-                let further = series.labels.without(names);
-                if !further.is_empty() && further.iter().all(|(name, value)| site.is_external(name, value)) {
+                if series.labels.without(names).iter().any(|(name, value)| site.is_external(name, value)) {
                     replaced.insert(series.labels.only(names));
                 }
             }

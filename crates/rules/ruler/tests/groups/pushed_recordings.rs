@@ -139,7 +139,7 @@ async fn the_site_and_the_centre_take_turns_and_no_reader_notices() {
 
 #[tokio::test(start_paused = true)]
 async fn only_a_series_with_further_external_labels_replaces_a_result() {
-    let cases: [(&str, &[&str], bool); 9] = [
+    let cases: [(&str, &[&str], bool); 11] = [
         (EAST, &[UP, RAW, RECORDED], true),
         ("cluster=east,prometheus=main,region=eu", &[UP, RAW, RECORDED], true),
         // The site is never listed.
@@ -147,9 +147,12 @@ async fn only_a_series_with_further_external_labels_replaces_a_result() {
         (EAST, &[UP, RAW, "cores,namespace=other 1"], false),
         (EAST, &[UP, RAW, "cores 6"], false),
         (EAST, &[UP, RAW, "other,namespace=shop 6"], false),
-        (EAST, &[UP, RAW, "cores,namespace=shop,pod=a 6"], false),
-        (EAST, &[UP, RAW, "cores,namespace=shop,job=state 6"], false),
-        (EAST, &["up,pod=a 1", RAW, "cores,namespace=shop,pod=a 6", "cores,namespace=other 1"], false),
+        // The site's rule keeps more labels than the centre's.
+        (EAST, &[UP, RAW, "cores,namespace=shop,pod=a 6"], true),
+        (EAST, &[UP, RAW, "cores,namespace=shop,job=state 6"], true),
+        ("cluster=east", &[UP, RAW, "cores,namespace=shop,pod=a 6"], false),
+        ("cluster=east", &[UP, RAW, "cores,namespace=shop,job=state 6"], false),
+        ("cluster=east", &["up,pod=a 1", RAW, "cores,namespace=shop,pod=a 6", "cores,namespace=other 1"], false),
     ];
     for (external, series, is_omitted) in cases {
         let world = World::new();
