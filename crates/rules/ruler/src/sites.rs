@@ -43,6 +43,8 @@ pub(crate) struct KnownSites {
     pub(crate) reports: OnceLock<watch::Receiver<Option<Rings>>>,
     /// The shortest interval of the divisible groups; `None`: there are none.
     pub(crate) interval: watch::Sender<Option<Duration>>,
+    /// The shortest interval of all groups; `None`: there are none.
+    pub(crate) interval_of_any_group: watch::Sender<Option<Duration>>,
     /// The metrics of rules that have failed for the series of no known site.
     pub(crate) suspects: Mutex<BTreeSet<String>>,
     /// What the present rules record.

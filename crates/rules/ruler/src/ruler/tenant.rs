@@ -46,6 +46,8 @@ impl Tenant {
         let divisible = self.current().filter(|(_, entry)| entry.is_divisible());
         let interval = divisible.map(|(_, entry)| entry.group.interval).min();
         sites.interval.send_if_modified(|known| std::mem::replace(known, interval) != interval);
+        let shortest = self.current().map(|(_, entry)| entry.group.interval).min();
+        sites.interval_of_any_group.send_if_modified(|known| std::mem::replace(known, shortest) != shortest);
     }
 
     /// The groups that were not removed.

@@ -14,7 +14,7 @@ use super::report::{Names, Pushing};
 use crate::services::Services;
 use crate::sites::{MOST_SITES, is_site};
 
-/// The range of the period at which the list is read. Within it, that is the shortest interval of a divisible group.
+/// The range of the period at which the list is read. Within it, that is the shortest interval of a group.
 const SHORTEST_PERIOD: Duration = Duration::from_secs(2);
 const LONGEST_PERIOD: Duration = Duration::from_secs(60);
 /// After how many periods storage is searched again for sites.
@@ -59,7 +59,7 @@ pub(super) async fn follow(
     listed: watch::Sender<Option<Listed>>,
 ) {
     let key = Key { space: Space::Alerts, tenant: services.storage.tenant.clone(), name: "sites".to_owned() };
-    let mut intervals = services.sites.interval.subscribe();
+    let mut intervals = services.sites.interval_of_any_group.subscribe();
     drop(states.wait_for(|state| state.version > 0).await);
     for round in (0..=u32::MAX).cycle() {
         let interval = *intervals.borrow_and_update();

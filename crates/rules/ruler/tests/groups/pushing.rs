@@ -195,3 +195,19 @@ async fn a_site_that_stays_away_is_reported_a_minute_after_the_return_of_the_rec
     world.clock.sleep(Duration::from_secs(80)).await;
     assert_eq!(world.alertmanager.firing(), ["Absent", "Doubled"]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn undivided_groups_find_a_new_site_as_soon_as_divided_ones_do() {
+    // The site appears at each phase of the search for sites.
+    for minutes in 1..=4 {
+        let world = World::new();
+        let _ruler = start(&world, COMBINING);
+        world.sleep(minutes).await;
+        let site = Site::start_pushing(&world, "east");
+        world.sleep(2).await;
+        site.set_link(Link::Cut);
+        world.lacks_receivers.store(true, Ordering::Relaxed);
+        world.sleep(3).await;
+        assert_eq!(world.alertmanager.firing(), ["RingwoodRulesNotEvaluated"], "after {minutes} minutes");
+    }
+}
