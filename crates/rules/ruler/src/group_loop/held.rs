@@ -2,14 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use futures::TryStreamExt;
-use model::{MatchOp, Matcher, TimeRange, Timestamp};
-use series::{Consistency, Hints, QueryError, Select, Trace};
-
 use crate::failure::Failure;
 use crate::groups::division::Subgroup;
 use crate::groups::order::Order;
-use crate::reading::storage::Storage;
+use crate::reading::late_sites::reads_any;
 use crate::services::Services;
 use crate::time::wall_time;
 use crate::waits::receivers::AwaitedSite;
@@ -33,7 +29,9 @@ pub(super) async fn held_rules(order: &Order, services: &Services) -> BTreeMap<u
         // The recordings that the rule reads have no results until they have had a tick after the site's return.
         let is_missing = |site: &&AwaitedSite| site.returned_at.is_none_or(|time| now < time.saturating_add(*delay));
         let sites: Vec<&AwaitedSite> = awaited.iter().filter(is_missing).collect();
-        match reads_any(selectors, &sites, now, storage).await {
+        let Some(missing_since) = sites.iter().map(|site| site.missing_since).min() else { continue };
+        let names: Vec<&str> = sites.iter().map(|site| &*site.name).collect();
+        match reads_any(selectors, &names, missing_since..now, storage).await {
             Ok(false) => {}
             Ok(true) => {
                 services.receivers.has_held_rule.notify_one();
@@ -46,32 +44,4 @@ pub(super) async fn held_rules(order: &Order, services: &Services) -> BTreeMap<u
         }
     }
     held
-}
-
-/// Whether a selector matches a series that one of some sites had when it became late.
-async fn reads_any(
-    selectors: Vec<Vec<Matcher>>,
-    sites: &[&AwaitedSite],
-    now: Timestamp,
-    storage: &Storage,
-) -> Result<bool, Failure> {
-    let Some(missing_since) = sites.iter().map(|site| site.missing_since).min() else { return Ok(false) };
-    let range = TimeRange::inclusive(missing_since.saturating_sub(storage.lookback()), now);
-    let names: Vec<String> = sites.iter().map(|site| regex_syntax::escape(&site.name)).collect();
-    let of_sites = Matcher::new(MatchOp::Regex, &storage.sites.label, &names.join("|"));
-    let of_sites = of_sites.map_err(|error| Failure::permanent(format!("select the pushing sites: {error}")))?;
-    let failed = |error: QueryError| Failure::temporary(format!("find the series of the pushing sites: {error}"));
-    let queries = storage.queries(Consistency::Bounded);
-    for selector in selectors {
-        let matchers = selector.into_iter().chain([of_sites.clone()]).collect();
-        let select = Select { matchers, range, hints: Hints { labels_only: true, limit: 1, ..Hints::default() } };
-        let budget = queries.engine.budget(queries.memory.bytes(), Trace::default());
-        let mut batches = queries.storage.select(select, &budget).await.map_err(failed)?;
-        while let Some(batch) = batches.try_next().await.map_err(failed)? {
-            if !batch.is_empty() {
-                return Ok(true);
-            }
-        }
-    }
-    Ok(false)
 }

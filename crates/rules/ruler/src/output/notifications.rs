@@ -85,6 +85,11 @@ impl Notifications {
         self.notifiers.of(&self.tenant).send(alerts.collect());
     }
 
+    /// Whether an Alertmanager has not accepted the last request.
+    pub(crate) fn are_failing(&self) -> bool {
+        !self.notifiers.of(&self.tenant).problems().is_empty()
+    }
+
     fn precedence_of(&self, alert: &Alert, group: &Group, kept: Kept, sites: &Sites) -> Precedence {
         // A second centre shares sites with this one. Without sites, no Alertmanager has to be asked before an end is repeated.
         if alert.resolved_at_ms.is_some() && !sites.division.sites.is_empty() {

@@ -52,8 +52,10 @@ pub(crate) struct Saved {
     place: Option<Place>,
     /// The [`essence`] of the saved alerts.
     essence: u64,
-    /// The tick after which this ruler has saved the alerts.
+    /// The tick in the value that this ruler has saved.
     tick: Timestamp,
+    /// Whether that tick stays until the alerts change their states.
+    holds_tick: bool,
     /// The tick from which active alerts are saved again although their essence is the same.
     due_ms: i64,
     /// The values of sites whose alerts have moved into this subgroup. They are deleted once this subgroup has saved those alerts.
@@ -153,6 +155,11 @@ impl Saved {
         self.due_ms = self.due_ms.min(self.tick.saturating_add(longest).as_ms());
     }
 
+    /// Sets whether the saved tick stays until the alerts change their states. The next ruler takes the alerts for delivered at that tick.
+    pub(crate) fn hold_tick(&mut self, holds_tick: bool) {
+        self.holds_tick = holds_tick;
+    }
+
     /// Saves the alerts as of a tick, if that is needed.
     pub(crate) async fn save(
         &mut self,
@@ -177,8 +184,9 @@ impl Saved {
         let longest = LONGEST_PAUSE.min(store.outage_tolerance / 2);
         let shortest = self.subgroup.site().map_or(Duration::ZERO, |_| SITE_PAUSE);
         let pause = |bytes: usize| Duration::from_secs(bytes as u64 / BYTES_PER_SECOND).max(shortest).min(longest);
+        let tick = if self.holds_tick && essence == self.essence { self.tick } else { Timestamp(tick_ms) };
         let (value, due_ms) = encode(alerts, identity.exact, WHOLE_BYTES, |bytes| Times {
-            tick_ms,
+            tick_ms: tick.as_ms(),
             due_ms: tick_ms + pause(bytes).as_millis() as i64,
         });
         let interval = order.group.interval;
@@ -191,7 +199,7 @@ impl Saved {
         };
         let Some(version) = writer.write(hash, current, (!is_empty).then_some(value)).await? else { return Ok(()) };
         let place = (version != Version::Absent).then_some(Place { hash, version });
-        let saved = Self { place, essence, tick: Timestamp(tick_ms), due_ms, ..Self::unsaved(&self.subgroup) };
+        let saved = Self { place, essence, tick, due_ms, ..Self::unsaved(&self.subgroup) };
         let moved = std::mem::replace(self, saved).moved;
         try_join_all(moved.iter().map(|of_site| of_site.delete(store)).collect::<Vec<_>>()).await?;
         let Some(former) = former else { return Ok(()) };

@@ -22,6 +22,8 @@ pub(crate) struct FakeAlertmanager {
     newest: Mutex<BTreeMap<String, Value>>,
     /// The names of the alerts that a message has made fire, in order.
     starts: Mutex<Vec<String>>,
+    /// Whether a proxy answers all requests with an error.
+    is_unreachable: Mutex<bool>,
 }
 
 impl FakeAlertmanager {
@@ -32,6 +34,7 @@ impl FakeAlertmanager {
             received: Mutex::default(),
             newest: Mutex::default(),
             starts: Mutex::default(),
+            is_unreachable: Mutex::default(),
         })
     }
 
@@ -65,6 +68,10 @@ impl FakeAlertmanager {
         *self.started_ms.lock() = self.clock.wall_ms();
     }
 
+    pub(crate) fn set_unreachable(&self, is_unreachable: bool) {
+        *self.is_unreachable.lock() = is_unreachable;
+    }
+
     fn fires(&self, alert: &Value) -> bool {
         parse_rfc3339(alert["endsAt"].as_str().unwrap()).unwrap() > self.clock.wall_ms()
     }
@@ -92,6 +99,11 @@ fn name_of(alert: &Value) -> String {
 impl Transport for FakeAlertmanager {
     fn round_trip(&self, outgoing: Outgoing) -> BoxFuture<'_, Result<http::Response<Body>, HttpError>> {
         async move {
+            if *self.is_unreachable.lock() {
+                let mut response = respond(String::new());
+                *response.status_mut() = http::StatusCode::BAD_GATEWAY;
+                return Ok(response);
+            }
             if outgoing.request.method() == http::Method::GET {
                 return Ok(respond(self.answer(outgoing.request.uri().path()).to_string()));
             }

@@ -71,6 +71,57 @@ async fn a_new_ruler_sends_kept_alerts_that_are_lost_or_have_expired_but_not_res
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_new_ruler_sends_the_kept_alerts_that_the_former_one_could_not_deliver() {
+    for seconds in (300..450).step_by(29) {
+        let world = World::new();
+        let site = Site::start(&world, "east", Link::Up);
+        let running = world.start(RULES, Duration::from_secs(3600));
+        world.sleep(3).await;
+        site.set_link(Link::Cut);
+        world.alertmanager.set_unreachable(true);
+        world.clock.sleep(Duration::from_secs(seconds)).await;
+        assert_eq!(world.alertmanager.firing(), [""; 0]);
+        running.kill().await;
+        world.alertmanager.set_unreachable(false);
+        let _running = world.start(RULES, Duration::from_secs(3600));
+        world.sleep(2).await;
+        assert_eq!(world.alertmanager.firing(), ["OnTime", "Waits"], "after {seconds} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undivided_alert_that_the_other_centre_has_resolved_is_not_revived_from_the_last_samples() {
+    let world = World::new();
+    let site = Site::start(&world, "east", Link::Up);
+    let _running = world.start("{alert: Sum, expr: 'sum(up)'}", Duration::from_secs(3600));
+    world.sleep(3).await;
+    site.set_link(Link::Cut);
+    world.sleep(1).await;
+    assert_eq!(world.alertmanager.take_starts(), ["Sum"]);
+    world.alertmanager.resolve_all();
+    world.sleep(10).await;
+    assert_eq!(world.alertmanager.take_starts(), [""; 0]);
+    site.set_link(Link::Up);
+    world.sleep(1).await;
+    assert_eq!(world.alertmanager.firing(), ["Sum"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_undivided_alert_that_reads_no_late_site_is_resolved_at_once() {
+    let rules = "{alert: OfEast, expr: 'sum(up{cluster=`east`}) and on () vector(time()) < 1700000300'}, \
+                 {alert: OfWest, expr: 'sum(up{cluster=`west`}) and on () vector(time()) < 1700000300'}";
+    let world = World::new();
+    let [east, _west] = ["east", "west"].map(|name| Site::start(&world, name, Link::Up));
+    let _running = world.start(rules, Duration::from_secs(3600));
+    world.sleep(3).await;
+    east.set_link(Link::Cut);
+    world.sleep(1).await;
+    assert_eq!(world.alertmanager.firing(), ["OfEast", "OfWest"]);
+    world.clock.sleep(Duration::from_secs(90)).await;
+    assert_eq!(world.alertmanager.firing(), ["OfEast"]);
+}
+
 /// One of two centres that have the same sites, rules and Alertmanager.
 struct Centre {
     world: World,

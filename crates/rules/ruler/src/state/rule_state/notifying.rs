@@ -11,10 +11,12 @@ use rules::{Alert, AlertState, Alerts, Group, Rule};
 
 use super::{Knowledge, Notified, RuleState};
 use crate::failure::Failure;
+use crate::groups::division::Subgroup;
 use crate::groups::order::Order;
 use crate::groups::schedule::Tick;
 use crate::output::notifications::Kept;
 use crate::output::saved::Saved;
+use crate::reading::late_sites::reads_any;
 use crate::services::Services;
 use crate::state::requests::PastRule;
 
@@ -22,6 +24,8 @@ use crate::state::requests::PastRule;
 const ANSWER_LIMIT: Duration = Duration::from_millis(250);
 /// How long the end of an alert waits for meta to save it, but at most a quarter of an interval.
 const SAVE_LIMIT: Duration = Duration::from_secs(1);
+/// How long the end of an alert waits for the search among the series of late sites, but at most a quarter of an interval.
+const SEARCH_LIMIT: Duration = Duration::from_secs(1);
 
 impl RuleState {
     /// Passes a tick without an evaluation.
@@ -80,11 +84,17 @@ impl RuleState {
         tick: Tick,
         services: &Services,
     ) -> Result<(), Failure> {
-        if let Some(since) = self.lacks_samples_since {
+        if let Some(since) = self.lacks_samples_since
+            && self.alerts.iter().any(|alert| alert.resolved_at_ms == Some(tick.at.tick_ms))
+            && Box::pin(may_read_late_site(rule, order, tick, services)).await
+        {
             // Such an alert may have ended only for lack of samples. It expires in Alertmanager, unless a second centre still sends it.
             self.alerts.forget_ended(since, tick.planned());
         }
-        let kept = self.kept(self.alerts.kept_ms().map(Timestamp), services);
+        // An undivided rule may find its alerts only in the last samples of a late site, while a second centre has seen them end.
+        let is_awaited = |since: &Timestamp| tick.planned() < since.saturating_add(services.sites.late_limit);
+        let fired_by = self.alerts.kept_ms().map(Timestamp).or(self.lacks_samples_since.filter(is_awaited));
+        let kept = self.kept(fired_by, services);
         let mut storing = pin!(services.writer.store(&mut self.series, series, tick));
         let answer = services.clock.timeout(ANSWER_LIMIT + tick.may_wait, storing.as_mut()).await;
         let is_second = matches!(&answer, Some(Ok(stored)) if stored.is_of_other_writer);
@@ -118,12 +128,35 @@ impl RuleState {
     /// Describes the alerts that are kept at this tick, and has them saved often enough for the next ruler.
     fn kept(&mut self, fired_by: Option<Timestamp>, services: &Services) -> Kept {
         if !self.reads_late_ring() || self.alerts.state() != AlertState::Firing {
+            self.saved.hold_tick(false);
             return Kept { fired_by, predecessor_tick: None };
         }
         // The next ruler tells from the saved tick whether an alert that Alertmanager lacks has expired or was resolved.
-        self.saved.shorten_pause(services.notifications.resend_delay);
+        let is_undelivered = services.notifications.are_failing();
+        self.saved.hold_tick(is_undelivered);
+        if !is_undelivered {
+            self.saved.shorten_pause(services.notifications.resend_delay);
+        }
         Kept { fired_by, predecessor_tick: self.predecessor_tick }
     }
+}
+
+/// Whether a rule that runs while a site is late reads series of such a site. In any doubt, it does.
+async fn may_read_late_site(rule: &Rule, order: &Order, tick: Tick, services: &Services) -> bool {
+    let (group, sites) = (&order.group, services.sites.now());
+    let of_scopes = sites.late_scopes.iter().map(|(scope, rings)| (scope.value(&services.sites.label), rings));
+    let late = sites.late.iter().map(|(site, rings)| (&**site, rings)).chain(of_scopes);
+    let (names, starts): (Vec<&str>, Vec<Timestamp>) = late
+        .flat_map(|(site, rings)| {
+            rings.awaited.values().chain(rings.expired.values()).map(move |ring| (site, ring.missing_since))
+        })
+        .unzip();
+    let position = group.rules.iter().position(|other| other.undivided.is_some() && other.query == rule.query);
+    let Some((position, missing_since)) = position.zip(starts.into_iter().min()) else { return true };
+    let mut selectors = order.configured.rules_beside(group, &Subgroup::Rest).selectors_of(group).into_iter();
+    let Some(selectors) = selectors.nth(position) else { return true };
+    let reading = reads_any(selectors, &names, missing_since..tick.planned(), &services.storage);
+    !matches!(services.clock.timeout(SEARCH_LIMIT.min(group.interval / 4), reading).await, Some(Ok(false)))
 }
 
 /// The alerts of a rule after an evaluation, which may have changed them.
