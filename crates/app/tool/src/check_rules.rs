@@ -179,7 +179,7 @@ fn check_file(
             }
             Outcome::Invalid
         }
-        Ok(file) => match duplicate_rules(file).filter(|_| lints) {
+        Ok(file) => match lints.then(|| duplicate_rules(file)).flatten() {
             Some(finding) => {
                 writeln!(errors, "  FAILED:\nlint error {finding}")?;
                 Outcome::HasFinding

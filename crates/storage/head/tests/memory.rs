@@ -113,8 +113,8 @@ fn store(head: &mut Head, source: Source, all: &[Labels], kind: SampleKind, step
     reserved
 }
 
-/// Whether the first samples of some series are charged about as much as the series allocate later.
-fn is_charge_close(source: Source, label_kind: LabelKind, sample_kind: SampleKind) -> bool {
+/// Checks that the first samples of some series are charged about as much as the series allocate later.
+fn check_charge(source: Source, label_kind: LabelKind, sample_kind: SampleKind) {
     let all: Vec<Labels> = (0..SERIES).map(|series| labels(label_kind, series)).collect();
     let before = ALLOCATOR.current_usage();
     let mut head = Head::new(HeadLimits::default());
@@ -126,14 +126,17 @@ fn is_charge_close(source: Source, label_kind: LabelKind, sample_kind: SampleKin
         allocated = allocated.max((ALLOCATOR.current_usage() - before) as u64);
     }
     let [each_reserved, each_charged, each_allocated] = [reserved, charged, allocated].map(|it| it / u64::from(SERIES));
-    println!(
+    let sizes = format!(
         "{source:?}, {label_kind:?}, {sample_kind:?}: {each_reserved} reserved, {each_charged} charged, {each_allocated} allocated"
     );
     assert_eq!(head.charged_units() * SERIES_BYTES, charged, "samples of the same size change no charge");
     // The head has forgotten the size of ordinary labels when it charges the first sample, so it may round differently.
     let is_reserved = reserved.abs_diff(charged) <= u64::from(SERIES) * SERIES_BYTES && reserved >= charged;
     // Charges are rounded to the nearest unit.
-    is_reserved && each_allocated <= each_charged + SERIES_BYTES / 2 && charged <= allocated * 3 / 2
+    assert!(
+        is_reserved && each_allocated <= each_charged + SERIES_BYTES / 2 && charged <= allocated * 3 / 2,
+        "{sizes}"
+    );
 }
 
 #[test]
@@ -141,10 +144,10 @@ fn charges_are_close_to_allocations() {
     use LabelKind::{LongValue, ManyNames, ManyValues, Ordinary, Shared};
     let of_labels = [Ordinary, Shared, LongValue, ManyValues, ManyNames].map(|kind| (kind, SampleKind::Float));
     let of_histograms = [1, 40, 150].map(|buckets| (Ordinary, SampleKind::Histogram { buckets }));
-    let mut cases = vec![(Source::Push, (Ordinary, SampleKind::FloatWithStart))];
+    check_charge(Source::Push, Ordinary, SampleKind::FloatWithStart);
     for source in [Source::Push, Source::Scrape] {
-        cases.extend(of_labels.into_iter().chain(of_histograms).map(|shape| (source, shape)));
+        for (labels, samples) in of_labels.into_iter().chain(of_histograms) {
+            check_charge(source, labels, samples);
+        }
     }
-    cases.retain(|(source, (labels, samples))| !is_charge_close(*source, *labels, *samples));
-    assert!(cases.is_empty(), "{cases:?}");
 }

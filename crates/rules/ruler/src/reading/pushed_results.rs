@@ -104,8 +104,10 @@ pub(super) fn hide_labels(rule: &Rule, queries: &mut EngineQueries) {
     let pushed = queries.pushed_recordings.clone();
     let is_asked_for = |name: &&String| pushed.recordings.labels.is_asked_for(name, &rule.expr);
     let asked_for: Vec<String> = pushed.hidden_names.iter().filter(is_asked_for).cloned().collect();
-    // The other rules of the group see other labels.
-    queries.operands.take_if(|_| !asked_for.is_empty());
+    if !asked_for.is_empty() {
+        // The other rules of the group see other labels.
+        queries.operands = None;
+    }
     if asked_for.len() < pushed.hidden_names.len() {
         let view = Box::new(WithoutExternalLabels { pushed, asked_for });
         queries.storage = Arc::new(Relabeled { all: queries.storage.clone(), view });

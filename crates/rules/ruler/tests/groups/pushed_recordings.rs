@@ -45,7 +45,8 @@ impl Sender {
             let mut queue = VecDeque::new();
             loop {
                 queue.push_back((clock.wall_ms(), this.next_samples()));
-                while let Some((time_ms, samples)) = queue.pop_front_if(|_| !this.0.lock().is_cut_off) {
+                let is_connected = !this.0.lock().is_cut_off;
+                while is_connected && let Some((time_ms, samples)) = queue.pop_front() {
                     storage.push_samples(&tenant, time_ms, &samples);
                 }
                 clock.sleep(Duration::from_secs(10)).await;
