@@ -1,4 +1,4 @@
-//! Heads admit series by the memory that these will take, and refuse none while there is room.
+//! Heads admit series by the memory that these will take.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -120,24 +120,6 @@ impl Bench {
         self.tasks.wait().await;
         join_all(self.nodes.into_iter().map(Node::kill)).await;
         self.outsider.stop().await;
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn sites_that_start_together_are_not_refused_while_there_is_room() {
-    for (sites, series_of_each) in [(1, 8_000), (3, 2_500), (8, 1_000)] {
-        let bench = Bench::start().await;
-        let start = async |site: u32| {
-            let mut reasons = BTreeSet::new();
-            for first in (0..series_of_each).step_by(500) {
-                let users = first..first + 500;
-                reasons.extend(bench.push(&format!("site-{site}"), "orders", users, Value::Float(1.0)).await);
-            }
-            reasons
-        };
-        let reasons = join_all((0..sites).map(start)).await;
-        assert!(reasons.iter().all(BTreeSet::is_empty), "{sites} sites: {reasons:?}");
-        bench.stop().await;
     }
 }
 

@@ -111,11 +111,6 @@ pub(crate) struct Room {
 }
 
 impl Room {
-    /// The room in some seconds, if none of the series that are on their way into the heads arrives.
-    pub(crate) fn at_rest(self) -> Self {
-        Self { reserved_bytes: 0, excess_bytes: 0, recent_bytes: 0, ..self }
-    }
-
     /// This leader's part of the memory below a line. Each other leader may lately have admitted as much as this one, without this
     /// node having seen it yet.
     pub(crate) fn share_bytes(self, line: Line) -> u64 {

@@ -176,9 +176,6 @@ async fn admit_under_pressure(
             budget.await_room(line, &nodes);
             refusals.push(record::encode_refusal(reason, &positions));
         }
-        if !decision.waiting.is_empty() {
-            refusals.push(record::encode_refusal(record::WAITS_FOR_ROOM.to_owned(), &decision.waiting));
-        }
         (Reserved { memory, _pending: Some(decision.pending) }, refusals)
     };
     let (reserved, refusals) = pool.run(decide).await;

@@ -119,7 +119,7 @@ impl Reports {
 
 fn by_site(refused: &Sketch, culprit: Option<&Culprit>, site_label: &SiteLabel) -> Vec<RefusedSeries> {
     let mut counts = BTreeMap::<(&str, &str), u64>::new();
-    for example in refused.examples().values().filter(|example| !example.is_waiting) {
+    for example in refused.examples().values() {
         *counts.entry((example.tenant.as_str(), example.labels.value(site_label.as_str()))).or_default() +=
             refused.weight();
     }

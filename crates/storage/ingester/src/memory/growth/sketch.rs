@@ -21,8 +21,6 @@ pub(super) struct Example {
     pub(super) labels: Labels,
     pub(super) leaf: Scope,
     pub(super) charge: Charge,
-    /// Whether the series only waits for its admission. It counts as growth, but no report shows it as refused.
-    pub(super) is_waiting: bool,
     pub(super) seen_at: Instant,
 }
 
@@ -96,7 +94,7 @@ mod tests {
             let labels = Labels::from_pairs([("id", number.to_string().as_str())]);
             let leaf = Scope::leaf("", "", "", "");
             let (tenant, charge) = (TenantId::default(), Charge::ORDINARY);
-            sketch.add(labels.series_hash().0, || Example { tenant, labels, leaf, charge, is_waiting: false, seen_at });
+            sketch.add(labels.series_hash().0, || Example { tenant, labels, leaf, charge, seen_at });
         }
     }
 

@@ -50,9 +50,6 @@ pub(crate) struct Decision {
     pub(crate) admitted_bytes: u64,
     /// Each line at which series were refused, with the reason and the ascending positions of the series.
     pub(crate) refusals: Vec<(Line, String, Vec<u32>)>,
-    /// The ascending positions of the series that the heads have room for, but that this leader can't admit yet. Their sender must
-    /// offer them again.
-    pub(crate) waiting: Vec<u32>,
     /// The admitted series count as growth for as long as this exists, even if no census has found them yet.
     pub(crate) pending: Arc<()>,
 }
@@ -260,7 +257,7 @@ impl Tracker {
             (culprit.is_some(), it.series.kind != SeriesKind::Report, share_of_others.is_of_large_job(it.leaf))
         });
         let shares: Vec<u64> = self.culprits.iter().map(|culprit| self.share_of(culprit, room)).collect();
-        let mut refused = BTreeMap::<(Line, Option<usize>), Vec<Wanted<'_>>>::new();
+        let mut refused = BTreeMap::<(Line, Option<usize>), Vec<u32>>::new();
         for (culprit, series) in ranked {
             let (line, free_bytes) = match (culprit, series.series.kind) {
                 (None, _) => (Line::Limit, share_of_others.bytes_for(series.leaf)),
@@ -268,47 +265,28 @@ impl Tracker {
                 (Some(at), _) => (Line::Reserve, shares[at].saturating_sub(continued_bytes)),
             };
             self.last_culprit_offer = self.last_culprit_offer.max(culprit.and(Some(offer.now)));
+            let sketch = culprit.map_or(&mut self.refused, |at| &mut self.culprits[at].refused);
             let bytes = series.bytes();
             if decision.admitted_bytes + bytes <= free_bytes {
                 decision.admitted_series += 1;
                 decision.admitted_bytes += bytes;
-                self.refused_of(culprit).remove(series.hash);
+                sketch.remove(series.hash);
                 if let Some(episode) = &mut self.episode {
                     let pending = Arc::downgrade(&decision.pending);
                     let admitted = Admitted { leaf: series.leaf, charge: series.series.charge, pending };
                     episode.admitted.insert(series.hash, admitted);
                 }
             } else {
-                refused.entry((line, culprit)).or_default().push(series);
+                refused.entry((line, culprit)).or_default().push(series.series.position);
+                sketch.add(series.hash, || example(offer, &series));
             }
         }
-        for ((line, culprit), all) in refused {
-            let free_bytes = match culprit {
-                Some(at) if line == Line::Reserve => {
-                    (self.share_of(&self.culprits[at], room.at_rest()) * room.copies).saturating_sub(continued_bytes)
-                }
-                _ => room.lasting_fill.free_bytes(line),
-            };
-            let is_waiting = will_fit(&all, free_bytes.saturating_sub(decision.admitted_bytes), room);
-            for series in &all {
-                self.refused_of(culprit).add(series.hash, || Example { is_waiting, ..example(offer, series) });
-            }
-            let mut positions: Vec<u32> = all.iter().map(|wanted| wanted.series.position).collect();
-            if is_waiting {
-                decision.waiting.append(&mut positions);
-            } else {
-                positions.sort_unstable();
-                let reason = culprit.map_or_else(|| full_heads(room), |at| self.culprits[at].reason(line));
-                decision.refusals.push((line, reason, positions));
-            }
+        for ((line, culprit), mut positions) in refused {
+            positions.sort_unstable();
+            let reason = culprit.map_or_else(|| full_heads(room), |at| self.culprits[at].reason(line));
+            decision.refusals.push((line, reason, positions));
         }
-        decision.waiting.sort_unstable();
         decision
-    }
-
-    /// The refused series of the culprit with an index, or those of all other senders.
-    fn refused_of(&mut self, culprit: Option<usize>) -> &mut Sketch {
-        culprit.map_or(&mut self.refused, |at| &mut self.culprits[at].refused)
     }
 
     /// The memory that this leader may give to a culprit.
@@ -400,7 +378,7 @@ impl Tracker {
         }
         let culprit = Culprit::new(names, Some(now));
         let (tenant, cause) = (&culprit.names.tenant, format!("the metric {}", culprit.cause()));
-        tracing::info!(name: event::LIMIT, tenant, cause, "a sender has grown most, so its new series get no memory of the reserve");
+        tracing::warn!(name: event::LIMIT, tenant, cause, "the heads are nearly full, so the new series of a culprit are refused");
         self.add(culprit);
     }
 
@@ -418,22 +396,12 @@ impl Tracker {
     }
 }
 
-/// Whether a leader will admit all these series into some free memory, if no other series take that memory first.
-///
-/// A leader gives away only its part of the free memory at once, because the other leaders may be using theirs. It gets a part of the
-/// rest again when it has seen their series. That part must still be large enough for the last series.
-fn will_fit(all: &[Wanted<'_>], free_bytes: u64, room: Room) -> bool {
-    let largest_bytes = all.iter().map(Wanted::bytes).max().unwrap_or(0);
-    all.iter().map(Wanted::bytes).sum::<u64>() + largest_bytes * (room.copies - 1) <= free_bytes
-}
-
 fn example(offer: &Offer<'_>, wanted: &Wanted<'_>) -> Example {
     Example {
         tenant: offer.tenant.clone(),
         labels: wanted.series.labels.clone(),
         leaf: wanted.leaf,
         charge: wanted.series.charge,
-        is_waiting: false,
         seen_at: offer.now,
     }
 }

@@ -6,7 +6,7 @@ use stdx::Clock;
 use super::*;
 use crate::memory::budget::Fill;
 use crate::memory::growth::census::{ShardHead, TenantEndings};
-use crate::memory::growth::{Reports, sketch};
+use crate::memory::growth::sketch;
 
 const CAPACITY: u64 = 10_000;
 /// What the first series of a head are charged for the names of their labels. The heads have this much room in addition.
@@ -88,9 +88,8 @@ impl Node {
             if self.tracker.needs_count(&offer, self.room()) {
                 self.count();
             }
-            let Decision { refusals, waiting, .. } = self.tracker.decide(&offer, self.room());
+            let refusals = self.tracker.decide(&offer, self.room()).refusals;
             limits.refusals = refusals.into_iter().map(|(_, reason, positions)| (reason.into(), positions)).collect();
-            limits.refusals.push((record::WAITS_FOR_ROOM.into(), waiting));
         }
         let answer = self.head.append_pushed(&tenant, batch.iter(), &PushOptions { limits, ..PushOptions::default() });
         (answer.refused_series, answer.reason.as_deref().unwrap_or_default().to_owned())
@@ -267,36 +266,8 @@ async fn an_estimate_makes_no_culprit_before_a_report_has_expired_but_holds_a_kn
 async fn a_large_job_of_a_record_gets_its_series_last() {
     let mut backlog = Backlog::at(90);
     assert_eq!(backlog.admit(&[series_of_job("login", "new", 480), series_of_job("shop", "new", 60)].concat()), 500);
-    let waiting = &backlog.unapplied[0].waiting;
-    assert!(waiting.len() == 40 && waiting.iter().all(|position| *position < 480), "{waiting:?}");
-}
-
-#[tokio::test]
-async fn series_beyond_the_part_of_a_leader_wait_if_the_heads_have_room_for_them() {
-    for (percent, offered, waits) in [(25, 3_000, true), (25, 6_400, true), (25, 6_600, false), (89, 600, false)] {
-        let mut backlog = Backlog::at(percent);
-        // The other leaders are assumed to have admitted as much as this one, so that nothing is left for a culprit.
-        backlog.room.recent_bytes = backlog.room.fill.limit_bytes / 3;
-        assert_eq!(backlog.admit(&series_of_job("shop", "new", offered)), 0);
-        let Decision { refusals, waiting, .. } = &backlog.unapplied[0];
-        assert_eq!((refusals.is_empty(), waiting.len() == offered as usize), (waits, waits), "{percent} %, {offered}");
-
-        let reports = Reports::default();
-        reports.update(&backlog.node.tracker, &SiteLabel::default());
-        assert_eq!(reports.pressure().refused.is_empty(), waits, "only refused series cause an alert");
-    }
-}
-
-#[tokio::test]
-async fn no_series_waits_for_a_part_that_is_too_small_for_it() {
-    let mut node = Node::new();
-    node.copies = 3;
-    let all = series("eu", "logins", "new", 8_000);
-    let reasons = Vec::from_iter((0..40).map(|_| node.offer(&all[..7_990]).1));
-    assert!(reasons.iter().all(|reason| reason == record::WAITS_FOR_ROOM || reason.is_empty()), "{reasons:?}");
-    assert_eq!(node.head.series_count(), 8_990);
-    let reason = (0..40).map(|_| node.offer(&all).1).reduce(|_, last| last).unwrap();
-    assert!(reason.contains("the metric logins "), "{reason}");
+    let refused = &backlog.unapplied[0].refusals[0].2;
+    assert!(refused.iter().all(|position| *position < 480), "{refused:?}");
 }
 
 #[tokio::test]
