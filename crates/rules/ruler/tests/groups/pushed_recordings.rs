@@ -160,7 +160,8 @@ async fn only_a_series_with_further_external_labels_replaces_a_result() {
         Sender::start(&world, external, series);
         let ruler = world.start(RULE, HOUR);
         world.sleep(3).await;
-        let recorded = world.at_ticks(&ruler, "last_over_time(cores{prometheus=''}[1h])", 1).await;
+        let of_centre = "last_over_time(cores{namespace='shop', prometheus='', pod='', job=''}[1h])";
+        let recorded = world.at_ticks(&ruler, of_centre, 1).await;
         assert_eq!(recorded, [(!is_omitted).then_some(6.0)], "{external} {series:?}");
     }
 }
