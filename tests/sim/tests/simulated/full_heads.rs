@@ -1,4 +1,4 @@
-//! Heads admit series by the memory that these will take.
+//! Heads admit series by the memory that these will take, and an early drop keeps their exemplars.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -51,7 +51,7 @@ impl Bench {
         bench
     }
 
-    /// Pushes a sample of some series, and repeats it as a receiver does. Returns the reasons for which the receiver answers 400.
+    /// Pushes a sample of some series. Returns the reasons for which the receiver answers 400.
     async fn push(&self, site: &str, metric: &str, users: Range<u32>, value: Value) -> BTreeSet<String> {
         let mut samples = Samples::default();
         samples.push(&Sample { timestamp: Timestamp(self.clock.wall_ms()), value }, 0);
@@ -61,16 +61,8 @@ impl Bench {
             exemplars: Vec::new(),
         };
         let series: Vec<PushedSeries> = users.map(series_of).collect();
-        for _ in 0..60 {
-            let answers = self.distributor.push(&TenantId::default(), &RingName::default(), &series).unwrap().await;
-            let rejected = answers.into_iter().flat_map(|answer| answer.unwrap().rejected);
-            let reasons: BTreeSet<String> = rejected.map(|rejected| rejected.reason).collect();
-            if !reasons.contains(record::WAITS_FOR_ROOM) {
-                return reasons;
-            }
-            self.clock.sleep(Duration::from_secs(1)).await;
-        }
-        panic!("series of {site} wait for room forever");
+        let answers = self.distributor.push(&TenantId::default(), &RingName::default(), &series).unwrap().await;
+        answers.into_iter().flat_map(|answer| answer.unwrap().rejected).map(|rejected| rejected.reason).collect()
     }
 
     /// Pushes a sample with an exemplar.
@@ -141,7 +133,8 @@ async fn an_exploding_histogram_stays_within_the_limit_and_leaves_the_reserve_to
         bench.clock.sleep(Duration::from_secs(1)).await;
     }
     assert!(!reasons.is_empty() && reasons.iter().all(|it| it.contains("the metric latency")), "{reasons:?}");
-    assert_eq!(bench.push("us", "orders", 0..200, Value::Float(1.0)).await, BTreeSet::new());
+    // A new pod is small beside the limit. A push of a few percent of the limit would count as growth itself.
+    assert_eq!(bench.push("us", "orders", 0..50, Value::Float(1.0)).await, BTreeSet::new());
     // The heads are measured every five seconds.
     bench.clock.sleep(Duration::from_secs(10)).await;
     let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
@@ -161,11 +154,16 @@ async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
     bench.delete(2, "deleted_before").await;
     bench.change(LifecycleChange::Begin(vec![2])).await;
     // The series of all shards end, so that all shards drop early, and the deletions can be completed.
-    for value in [1.0, STALE_NAN] {
+    let series_of_each = CAPACITY * 42 / 100;
+    // A leader admits only its part of the free memory at once.
+    for first in (0..series_of_each).step_by(50) {
         for site in ["eu", "old"] {
-            bench.push(site, "logins", 0..CAPACITY * 42 / 100, Value::Float(value)).await;
+            assert_eq!(bench.push(site, "logins", first..first + 50, Value::Float(1.0)).await, BTreeSet::new());
         }
         bench.clock.sleep(Duration::from_secs(1)).await;
+    }
+    for site in ["eu", "old"] {
+        bench.push(site, "logins", 0..series_of_each, Value::Float(STALE_NAN)).await;
     }
     let has_dropped = async || {
         let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
