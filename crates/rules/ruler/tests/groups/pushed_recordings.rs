@@ -153,7 +153,7 @@ async fn only_a_series_with_further_external_labels_replaces_a_result() {
         (EAST, &[UP, RAW, "cores,namespace=shop,job=state 6"], true),
         ("cluster=east", &[UP, RAW, "cores,namespace=shop,pod=a 6"], false),
         ("cluster=east", &[UP, RAW, "cores,namespace=shop,job=state 6"], false),
-        ("cluster=east", &["up,pod=a 1", RAW, "cores,namespace=shop,pod=a 6", "cores,namespace=other 1"], false),
+        ("cluster=east", &["up,pod=a 1", RAW, "cores,namespace=shop,pod=a 6", "cores,team=x 1"], false),
     ];
     for (external, series, is_omitted) in cases {
         let world = World::new();
