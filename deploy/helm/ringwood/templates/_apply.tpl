@@ -35,9 +35,11 @@ Helm after `kubectl scale`.
 {{- define "ringwood.workloadsWithReplicas" -}}
 {{- $full := include "ringwood.fullname" . -}}
 {{- $names := dict "statefulsets" list "deployments" list -}}
+{{- $deployments := list "certificates" "grafana" "kube-state-metrics" -}}
+{{- if include "ringwood.metricsApis" . }}{{ $deployments = append $deployments "metrics-api" }}{{ end -}}
 {{- range $plural, $ends := dict
   "statefulsets" (list "ingester" "store" (include "ringwood.alertmanagerSet" .))
-  "deployments" (list "certificates" "grafana" "kube-state-metrics" "metrics-api") -}}
+  "deployments" $deployments -}}
 {{- range $ends }}{{ $_ := set $names $plural (append (get $names $plural) (printf "%s-%s" $full .)) }}{{ end -}}
 {{- end -}}
 {{- range $component, $end := dict "querier" "" "scraper" (include "ringwood.scraperSet" .) "compactor" "compactor" "gateway" "gateway" -}}
