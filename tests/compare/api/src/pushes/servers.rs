@@ -76,8 +76,10 @@ impl Servers {
         let ours = self.ringwood.port;
         Ok(match &self.scraper {
             Some(scraper) => [last_values(self.reference.port, scraper.port)?, last_values(ours, ours)?],
-            None if self.protocol == Protocol::Influx => [points(self.reference.port, now)?, samples(ours, now)?],
-            None => [samples(self.reference.port, now)?, samples(ours, now)?],
+            None if self.protocol == Protocol::Influx => {
+                [points(self.reference.port, now)?, samples(self.protocol, ours, now)?]
+            }
+            None => [samples(self.protocol, self.reference.port, now)?, samples(self.protocol, ours, now)?],
         })
     }
 }
@@ -139,12 +141,16 @@ fn sample(labels: &Value, time_ms: i64, value: &Value, now: i64) -> String {
 }
 
 /// All samples of a server with the API of Prometheus.
-fn samples(port: u16, now: i64) -> Result<Stored, PairError> {
+fn samples(protocol: Protocol, port: u16, now: i64) -> Result<Stored, PairError> {
     let mut stored = Vec::new();
     for series in query(port, r#"{__name__!=""}[1d]"#)? {
         for point in list(&series["values"]).iter().chain(list(&series["histograms"])) {
             let time_ms = (point[0].as_f64().unwrap_or_default() * 1000.0).round() as i64;
-            stored.push(sample(&series["metric"], time_ms, &point[1], now));
+            let mut value = point[1].clone();
+            if protocol == Protocol::Otlp {
+                hide_zero_threshold(&mut value);
+            }
+            stored.push(sample(&series["metric"], time_ms, &value, now));
         }
     }
     Ok(stored)
@@ -209,4 +215,13 @@ fn points(port: u16, now: i64) -> Result<Stored, PairError> {
         }
     }
     Ok(stored)
+}
+
+/// Removes the bounds of a histogram's zero bucket. For OTLP, Prometheus stores the sender's threshold, and Ringwood a fixed one.
+fn hide_zero_threshold(value: &mut Value) {
+    for bucket in value.get_mut("buckets").and_then(Value::as_array_mut).into_iter().flatten() {
+        if bucket[1].as_str().and_then(|lower| lower.strip_prefix('-')) == bucket[2].as_str() && bucket[0] == 3 {
+            (bucket[1], bucket[2]) = (Value::Null, Value::Null);
+        }
+    }
 }
