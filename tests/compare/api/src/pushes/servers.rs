@@ -148,7 +148,7 @@ fn samples(protocol: Protocol, port: u16, now: i64) -> Result<Stored, PairError>
             let time_ms = (point[0].as_f64().unwrap_or_default() * 1000.0).round() as i64;
             let mut value = point[1].clone();
             if protocol == Protocol::Otlp {
-                hide_zero_threshold(&mut value);
+                use_sent_zero_threshold(&mut value);
             }
             stored.push(sample(&series["metric"], time_ms, &value, now));
         }
@@ -217,11 +217,12 @@ fn points(port: u16, now: i64) -> Result<Stored, PairError> {
     Ok(stored)
 }
 
-/// Removes the bounds of a histogram's zero bucket. For OTLP, Prometheus stores the sender's threshold, and Ringwood a fixed one.
-fn hide_zero_threshold(value: &mut Value) {
+/// Replaces Ringwood's fixed zero threshold for OTLP histograms by the 0 that the generated requests have, and Prometheus stores.
+fn use_sent_zero_threshold(value: &mut Value) {
     for bucket in value.get_mut("buckets").and_then(Value::as_array_mut).into_iter().flatten() {
-        if bucket[1].as_str().and_then(|lower| lower.strip_prefix('-')) == bucket[2].as_str() && bucket[0] == 3 {
-            (bucket[1], bucket[2]) = (Value::Null, Value::Null);
+        if bucket[1] == "-1e-128" && bucket[2] == "1e-128" {
+            bucket[1] = "-0".into();
+            bucket[2] = "0".into();
         }
     }
 }
