@@ -23,6 +23,9 @@ const OPEN_HISTOGRAM_BYTES: u64 = 232;
 const OPEN_CELL_BYTES: u64 = 8;
 const COMPRESSED_CELL_BYTES: u64 = 1;
 
+/// A histogram begins with one bucket and gains others for hours, when nothing can refuse it. So it is charged for at least this many cells.
+const LEAST_CELLS: u32 = 40;
+
 /// What decides the charge of a series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeriesShape {
@@ -77,7 +80,7 @@ pub fn charge(series: SeriesShape) -> Charge {
         SampleShape::FloatWithStart => OPEN_SAMPLES * OPEN_FLOAT_BYTES,
         SampleShape::Histogram { cells } => {
             let cell_bytes = OPEN_SAMPLES * OPEN_CELL_BYTES + COMPRESSED_SAMPLES * COMPRESSED_CELL_BYTES;
-            OPEN_SAMPLES * OPEN_HISTOGRAM_BYTES + u64::from(cells) * cell_bytes
+            OPEN_SAMPLES * OPEN_HISTOGRAM_BYTES + u64::from(cells.max(LEAST_CELLS)) * cell_bytes
         }
     };
     let units = (BASE_BYTES + label_bytes + sample_bytes + SERIES_BYTES / 2) / SERIES_BYTES;
@@ -97,7 +100,7 @@ mod tests {
             ("the first series of a pod", 15, 450, SampleShape::Float, 600),
             ("a new value of 4 KB", 5, 4_200, SampleShape::Float, 4_800),
             ("start timestamps", 10, 0, SampleShape::FloatWithStart, 1_800),
-            ("an empty histogram", 10, 0, histogram(0), 7_800),
+            ("an empty histogram", 10, 0, histogram(0), 21_600),
             ("40 buckets", 10, 0, histogram(41), 22_200),
             ("the most buckets", 10, 0, histogram(16_384), 5_775_000),
         ] {

@@ -1,0 +1,86 @@
+//! The decision about the new series of one record.
+
+use crate::scope::{Kind, Scope};
+use crate::shares::{Shares, without_freed};
+use crate::{Charge, Fill, Growth, Line, Refusal, Variety};
+
+/// Series that replace ended ones are no growth, up to this part of the reserve. Without a bound, an id that changes with each scrape
+/// would pass for a rollout, and take all.
+const EXCUSED_PART: u64 = 3;
+
+/// What the leader of a shard knows about the heads that would store a record.
+#[derive(Clone, Copy, Debug)]
+pub struct Heads<'a> {
+    /// The fullest node among the replicas of the shard.
+    pub fill: Fill,
+    /// What this leader has admitted into the reserve.
+    pub own_growth: &'a Growth,
+    /// What the leaders on other nodes have admitted into the reserve.
+    pub others_growth: &'a Growth,
+    /// The ended series of each leaf that has at least as many live ones, as a job has during its rollout.
+    pub replaced: &'a Growth,
+    /// Which kinds of senders the heads have.
+    pub variety: Variety,
+}
+
+/// A series that asks for memory.
+#[derive(Clone, Copy, Debug)]
+pub struct Wanted {
+    /// The narrowest scope of the series.
+    pub leaf: Scope,
+    /// What the series costs.
+    pub charge: Charge,
+    /// Whether the series reports on its target, as `up` does.
+    pub is_report: bool,
+}
+
+/// What has become of some series.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Decision {
+    /// For each series, in their order: whether it is admitted.
+    pub verdicts: Vec<Result<(), Refusal>>,
+    /// What the admitted series take of the reserve.
+    pub growth: Growth,
+}
+
+/// Decides which series get memory. Report series come first, and then the jobs and the metrics that want the least.
+pub fn admit(heads: Heads<'_>, wanted: &[Wanted]) -> Decision {
+    let by_leaf: Growth = wanted.iter().map(|series| (series.leaf, series.charge.bytes())).collect();
+    let by_job = by_leaf.sums_by(Kind::JOB_AT_SITE);
+    let mut order = Vec::from_iter(0..wanted.len());
+    order.sort_by_cached_key(|at| {
+        let Wanted { leaf, is_report, .. } = wanted[*at];
+        (!is_report, leaf.widened_to(Kind::JOB_AT_SITE).map(|job| by_job.of(job)), by_leaf.of(leaf))
+    });
+    let growth = counted_growth(heads);
+    let mut shares = Shares::new(heads.fill.reserve_bytes(), &growth, heads.others_growth.total_bytes(), heads.variety);
+    let mut below_reserve_bytes = heads.fill.free_bytes(Line::Reserve);
+    let mut decision = Decision { verdicts: vec![Ok(()); wanted.len()], growth: Growth::default() };
+    for at in order {
+        let Wanted { leaf, charge, .. } = wanted[at];
+        let in_reserve_bytes = charge.bytes().saturating_sub(below_reserve_bytes);
+        if in_reserve_bytes > 0 {
+            decision.verdicts[at] = shares.take(leaf, in_reserve_bytes);
+        }
+        if decision.verdicts[at].is_ok() {
+            below_reserve_bytes -= charge.bytes() - in_reserve_bytes;
+            decision.growth.add(leaf, in_reserve_bytes);
+        }
+    }
+    decision
+}
+
+/// The growth of all leaders, without the series that only replace ended ones: an early drop will soon free their memory.
+fn counted_growth(heads: Heads<'_>) -> Growth {
+    let of_all: Growth = heads.own_growth.iter().chain(heads.others_growth.iter()).collect();
+    let growth = without_freed(&of_all, heads.fill, heads.variety);
+    let mut replaced = heads.replaced.clone();
+    // A bounded table lists small leaves under their job or their site.
+    let unlisted: Growth = heads.replaced.iter().filter(|(leaf, _)| growth.of(*leaf) == 0).collect();
+    replaced.extend([Kind::JOB_AT_SITE, Kind::SITE].map(|kind| unlisted.sums_by(kind)).iter().flat_map(Growth::iter));
+    let replacing = growth.without(&growth.without(&replaced));
+    growth.without(&replacing.scaled_to(heads.fill.reserve_bytes() / EXCUSED_PART))
+}
+
+#[cfg(test)]
+mod tests;
