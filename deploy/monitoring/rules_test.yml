@@ -187,7 +187,7 @@ tests:
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
         values: 600x9 stale
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="b", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
-        values: _x11 600x8 stale
+        values: _x10 600x9 stale
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="c", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
         values: 300x19 stale
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="d", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="session"}
@@ -216,7 +216,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
             exp_annotations:
-              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
       - eval_time: 10m
@@ -224,7 +224,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
             exp_annotations:
-              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
       - eval_time: 13m
@@ -232,10 +232,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
             exp_annotations:
-              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series were refused in five minutes."
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 900 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
-      - {eval_time: 23m, alertname: RingwoodSeriesExploding}
+      - {eval_time: 20m, alertname: RingwoodSeriesExploding}
       - {eval_time: 10m, alertname: RingwoodSeriesRefused}
       - {eval_time: 19m, alertname: RingwoodSeriesRefused}
       - {eval_time: 23m, alertname: RingwoodSeriesRefused}
@@ -252,7 +252,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
             exp_annotations:
-              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 500 new series were refused in five minutes."
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 500 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
   - name: each site and tenant has its own explosion
@@ -260,7 +260,7 @@ tests:
     input_series:
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="eu", culprit_job="app", metric="logins_total", label="user_id"}
         values: 600x9
-      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="us", culprit_job="shop", metric="order_17", label="__name__"}
+      - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="anonymous", site="us", culprit_job="shop", label="__name__"}
         values: 20x9
       - series: ringwood_ingester_culprit_refused_series{job="ringwood", instance="a", tenant="team", metric="carts"}
         values: 30x9
@@ -270,17 +270,17 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, tenant: anonymous, site: eu, culprit_job: app, metric: logins_total, label: user_id}
             exp_annotations:
-              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 600 new series were refused in five minutes."
+              summary: "The metric logins_total of job app at site eu fills the heads, with new values of the label user_id: about 600 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
-          - exp_labels: {severity: critical, tenant: anonymous, site: us, culprit_job: shop, metric: order_17, label: __name__}
+          - exp_labels: {severity: critical, tenant: anonymous, site: us, culprit_job: shop, label: __name__}
             exp_annotations:
-              summary: "The metric order_17 of job shop at site us and others with ever new names fill the heads: about 20 new series were refused in five minutes."
+              summary: "A group of metrics of job shop at site us fills the heads, with ever new names: about 20 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
           - exp_labels: {severity: critical, tenant: team, metric: carts}
             exp_annotations:
-              summary: "The metric carts in tenant team fills the heads: about 30 new series were refused in five minutes."
+              summary: "The metric carts in tenant team fills the heads: about 30 new series are being refused."
               runbook: docs/runbooks/RingwoodSeriesExploding.md
               runbook_url: "/docs/runbooks/RingwoodSeriesExploding.md"
   - name: a reserve that stays used up pages for its victims during an explosion, and a single refusal does not

@@ -170,10 +170,6 @@ impl Target {
     }
 
     fn compare_with_model(&self) -> anyhow::Result<()> {
-        // The model does not know which new series were refused. All reads have checked that the stored samples were served.
-        if self.shared.reserve.is_used_up_by_moves() {
-            return Ok(());
-        }
         let world = &self.shared.world;
         world.coverage.note(Event::PageCompared);
         let drops = Drops::of_ring(&self.name, &world.shard_logs.commands());

@@ -130,8 +130,6 @@ pub enum Event {
     RecordedExplosionRefused,
     /// Exploding series were refused, and the senders that did not grow had to be spared.
     QuietSendersSpared,
-    /// Exploding series moved and filled the heads, so that the other senders could be refused, too.
-    ReserveUsedUpByMoves,
     /// A shard was cut before its window was over.
     EarlyCut,
     /// A shard dropped samples before their local retention was over.

@@ -16,7 +16,6 @@ use stdx::{Clock, Instant};
 use tokio::sync::watch;
 
 use crate::Event;
-use crate::explosions::ReserveState;
 use crate::scrapers::{Place, ScraperNode, respond};
 use crate::simulation::Shared;
 
@@ -131,7 +130,7 @@ impl DirectRing {
             for (labels, samples) in all {
                 let is_of_former_host = labels.get("host").is_some_and(|host| host != target.host(number));
                 let has_ended = target.is_removed || is_of_former_host;
-                let checked = target.check(&samples, (!has_ended).then_some(until_ms), &self.shared.reserve);
+                let checked = target.check(&samples, (!has_ended).then_some(until_ms));
                 checked.map_err(|what| anyhow!("{labels} {what}: {samples:?}"))?;
                 if labels.metric() == "up" && samples.iter().any(|(_, value)| *value == 0.0) {
                     bail!("{instance} was down: {samples:?}");
@@ -148,7 +147,7 @@ impl Target {
     }
 
     /// Checks a series that must go on until a time, or have ended if there is none.
-    fn check(&self, samples: &[(i64, f64)], until_ms: Option<i64>, reserve: &ReserveState) -> anyhow::Result<()> {
+    fn check(&self, samples: &[(i64, f64)], until_ms: Option<i64>) -> anyhow::Result<()> {
         // Both the former and the next owner of a removed target may write a marker.
         let markers = samples.iter().rev().take_while(|(_, value)| is_stale(*value)).count();
         let values = &samples[..samples.len() - markers];
@@ -163,8 +162,6 @@ impl Target {
             let after = pair[1].0;
             // A successor has another phase.
             match self.moves_ms.iter().any(|moved| (before..=after).contains(moved)) {
-                // Its series are new, so heads without a reserve may refuse its first scrapes.
-                true if reserve.is_used_up_by_moves() => false,
                 true => after - before > 2 * INTERVAL_MS,
                 false => after - before != INTERVAL_MS,
             }

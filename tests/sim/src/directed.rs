@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::plan::{SHARDS, TARGETS};
-use crate::{Bug, Explosion, Fault, Plan, Planned, Scenario, Source, try_simulate};
+use crate::{Bug, Explosion, Fault, Plan, Planned, Scenario, Shape, Source, try_simulate};
 
 /// Whether the simulator finds a bug.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ impl Bug {
             "hide no deletions" | "merge without the filter" => {
                 Plan { has_compaction: true, has_lifecycle: true, ..plan(seed, 30, []) }
             }
-            "find no culprit" => plan_of_explosion(seed, false),
+            "give a new share to each record" => plan_of_explosion(seed, false),
             "drop early by an old catalog" => plan_of_explosion(seed, true),
             "forget who was to join" | "found again" => plan(seed, 30, reversed_drains()),
             "acknowledge before the commit" | "forget truncations" => plan(seed, 30, isolations(|_| None)),
@@ -130,6 +130,7 @@ fn plan_of_explosion(seed: u64, has_ending_series: bool) -> Plan {
         source: Source::Scrapes,
         has_ending_series,
         is_at_site: false,
+        shape: Shape::IdInValue,
         ..Explosion::from_seed(seed, false)
     };
     Plan { explosion: Some(explosion), local_retention: Duration::from_secs(3600), ..plan(seed, 30, []) }

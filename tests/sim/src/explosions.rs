@@ -1,30 +1,30 @@
 //! A label explodes and is rolled back, while the heads have a small limit and the cluster has faults of its own.
 //!
-//! Three quiet senders add a few series meanwhile: a scraper, a client that pushes, and a ruler. None of their series may be refused
-//! while the reserve lasts. Every acknowledged sample of all senders must stay readable, although shards cut and drop early. After the
+//! Three quiet senders add a few series meanwhile: a scraper, a client that pushes, and a ruler. None of their series may be
+//! refused. Every acknowledged sample of all senders must stay readable, although shards cut and drop early. After the
 //! faults and the rollback, the sender that exploded must get room for many new series.
 
 mod ledger;
 mod offer;
 mod plan;
 mod pusher;
-mod reserve;
 mod rules;
 mod sender;
+mod shape;
 
 use std::time::Duration;
 
 use futures::future::join_all;
 use model::TenantId;
 use proto::entry::entry::Entry as Command;
-use stdx::{Instant, Tasks};
+use stdx::Instant;
 use tenant_settings::{Document, Stored};
 
 use self::offer::{Offer, Phase, STEP};
 pub use self::plan::{Explosion, Source};
-pub(crate) use self::reserve::ReserveState;
-use self::reserve::ReserveWatcher;
+use self::pusher::Pusher;
 use self::sender::{Sender, Stream};
+pub use self::shape::Shape;
 use crate::Event;
 use crate::simulation::Shared;
 
@@ -43,7 +43,8 @@ pub(crate) struct Explosions {
     explosion: Explosion,
     exploding: Sender,
     quiet: Vec<Sender>,
-    tasks: Tasks,
+    /// The sender of [`Explosion::has_burst`].
+    burst: Option<Pusher>,
 }
 
 impl Explosions {
@@ -58,7 +59,8 @@ impl Explosions {
             site,
             job,
             offer: Offer::new(&shared.clock, phase),
-            has_pod_per_series: job != "app",
+            has_pod_per_series: job.starts_with("quiet"),
+            shape: Shape::default(),
         };
         let trickle = || Phase::trickle(explosion.steps().end);
         let quiet = vec![
@@ -66,14 +68,16 @@ impl Explosions {
             Sender::start(shared, Source::Pushes, stream(tenant, other_site, "quiet-pushes", trickle())),
             Sender::start(shared, Source::Rules, stream("quiet", "", "quiet-rules", trickle())),
         ];
+        let burst = explosion.has_burst.then(|| {
+            let phase =
+                Phase { steps: 0..explosion.steps().end, ..Phase::constant(0, 0..explosion.limit_series * 4 / 5) };
+            Pusher::start(shared, stream(tenant, other_site, "fleet", phase), "fleet_total", None)
+        });
         let stream = stream(tenant, site, "app", Phase::explosion(&explosion, &shared.rng));
-        let reserve = ReserveWatcher::new(shared, &explosion);
-        let exploding = Sender::start(shared, explosion.source, stream);
-        let tasks = Tasks::new();
-        tasks.spawn_until_stopped("reserve", async move { reserve.watch().await });
+        let exploding = Sender::start(shared, explosion.source, Stream { shape: explosion.shape, ..stream });
 
         let until = until.max(shared.clock.now() + explosion.at + explosion.lasts);
-        let run = Self { shared: shared.clone(), explosion, exploding, quiet, tasks };
+        let run = Self { shared: shared.clone(), explosion, exploding, quiet, burst };
         join_all(run.senders().map(|sender| sender.read_until(until))).await;
         run
     }
@@ -85,8 +89,7 @@ impl Explosions {
         join_all(self.senders().map(|sender| self.check_delivery(sender))).await;
         self.check_refusals();
         self.note_coverage();
-        self.tasks.stop();
-        self.tasks.wait().await;
+        join_all(self.burst.into_iter().map(Pusher::stop)).await;
         join_all(self.quiet.into_iter().chain([self.exploding]).map(Sender::stop)).await;
     }
 
@@ -94,11 +97,8 @@ impl Explosions {
         self.quiet.iter().chain([&self.exploding])
     }
 
-    /// A sender that did not grow is not refused while the reserve lasts.
+    /// A sender that did not grow is never refused.
     fn check_refusals(&self) {
-        if self.shared.reserve.is_used_up_by_moves() {
-            return;
-        }
         for sender in &self.quiet {
             if let Some(reason) = sender.first_refusal() {
                 let job = sender.stream.job;
@@ -163,8 +163,7 @@ impl Explosions {
                 Source::Pushes => Event::PushedExplosionRefused,
                 Source::Rules => Event::RecordedExplosionRefused,
             });
-            let is_excused = self.shared.reserve.is_used_up_by_moves();
-            coverage.note(if is_excused { Event::ReserveUsedUpByMoves } else { Event::QuietSendersSpared });
+            coverage.note(Event::QuietSendersSpared);
         }
         for (_, command) in self.shared.world.shard_logs.commands() {
             match command {

@@ -122,15 +122,7 @@ impl LateSamples {
         };
         let record = Some(entry::record::Record::Samples(samples));
         let record = entry::Record { tenant: self.tenant.to_string(), record, ..entry::Record::default() };
-        let mut answer = self.shared.outsider.append(self.slot_of(target), &record).await;
-        while answer.refused_series > 0 {
-            // The heads are looked at only twice a second.
-            self.shared.clock.sleep(Duration::from_secs(1)).await;
-            if !self.shared.reserve.is_used_up_by_moves() || self.shared.is_over() {
-                break;
-            }
-            answer = self.shared.outsider.append(self.slot_of(target), &record).await;
-        }
+        let answer = self.shared.outsider.append(self.slot_of(target), &record).await;
         self.shared.trace.note(format!("late samples of target {target} at {ticks:?}, times {factor}"));
         if answer.outcome() != Outcome::Stored || answer.out_of_order + answer.too_old + answer.refused_series > 0 {
             self.shared.violated(format!("late samples of target {target} at {ticks:?} were refused: {answer:?}"));

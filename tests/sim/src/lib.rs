@@ -46,7 +46,7 @@ pub use campaign::{Tally, run, run_seeds, shrink, try_simulate};
 pub use coverage::{Coverage, Event};
 pub use directed::{Verdict, detect, plan_of_scenario};
 pub use disk::SimDisk;
-pub use explosions::{Explosion, Source};
+pub use explosions::{Explosion, Shape, Source};
 pub use lasting::{simulate_lasting_fault, simulate_unreachable_ingester};
 pub use line::Line;
 pub use log::SimLog;

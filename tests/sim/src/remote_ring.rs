@@ -171,11 +171,7 @@ impl RemoteRing {
                     .violated(format!("tenant {tenant} has {labels} with {samples:?}, which was not scraped for it"));
             }
             let is_stored = |asked: i64| samples.iter().any(|(time, _)| time.abs_diff(asked) <= TOLERANCE_MS);
-            // The series of a new target are new, so heads without a reserve may refuse its first scrapes.
-            let is_refused = |asked: i64| {
-                self.shared.reserve.is_used_up_by_moves() && samples.first().is_some_and(|(first, _)| asked < *first)
-            };
-            missing.retain(|(other, asked)| other != host || !is_stored(*asked) && !is_refused(*asked));
+            missing.retain(|(other, asked)| other != host || !is_stored(*asked));
         }
     }
 }

@@ -148,8 +148,7 @@ impl Rulers {
             let samples = read(metric).await?;
             for time in (first_ms..end_ms).step_by(INTERVAL.as_millis() as usize) {
                 let value = samples.iter().find(|(other, _)| *other == time).map(|(_, value)| *value);
-                let may_be_refused = value.is_none() && self.shared.reserve.is_used_up_by_moves();
-                if value != Some(time as f64 / 1000.0) && !may_be_refused {
+                if value != Some(time as f64 / 1000.0) {
                     bail!("the rule {metric} has {value:?} at {time}");
                 }
             }

@@ -17,7 +17,7 @@ use crate::batch_jobs::BatchJobs;
 use crate::changing_pages::ChangingPages;
 use crate::cluster::Cluster;
 use crate::direct_ring::DirectRing;
-use crate::explosions::{Explosions, ReserveState};
+use crate::explosions::Explosions;
 use crate::invariants::Watcher;
 use crate::lifecycle::Lifecycle;
 use crate::long_queries::LongQueries;
@@ -67,7 +67,6 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     pub(crate) rng: Rng,
     pub(crate) outsider: Arc<Outsider>,
-    pub(crate) reserve: ReserveState,
     violations: Arc<Mutex<Vec<String>>>,
     is_over: Arc<AtomicBool>,
 }
@@ -110,6 +109,9 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
     world.local_retention = plan.local_retention;
     world.has_compaction = plan.has_compaction;
     world.memory_limit_bytes = plan.explosion.map_or(u64::MAX, |explosion| explosion.limit_bytes());
+    if plan.explosion.is_some_and(|explosion| explosion.has_unequal_limits) {
+        world.larger_machines = names[1..].iter().map(ToString::to_string).collect();
+    }
     world.longest_step = plan.step_latency;
     world.wires.set_latency(Duration::from_micros(50), plan.net_latency);
     for name in &names {
@@ -122,7 +124,6 @@ async fn run_plan(plan: Plan, bug: Bug) -> RunOutcome {
         world: Arc::new(world),
         clock,
         rng,
-        reserve: ReserveState::default(),
         violations: Arc::default(),
         is_over: Arc::default(),
     };

@@ -53,6 +53,8 @@ pub struct World {
     pub(crate) local_retention: Duration,
     /// The limit of the heads, on nodes that start from now on.
     pub memory_limit_bytes: u64,
+    /// The machines whose heads may take half as much again.
+    pub larger_machines: Vec<String>,
     /// Whether blocks are merged into runs.
     pub has_compaction: bool,
     /// Whether ingesters do little work in the background, which saves time in tests of other roles.
@@ -117,6 +119,7 @@ impl World {
             params,
             local_retention: Duration::ZERO,
             memory_limit_bytes: u64::MAX,
+            larger_machines: Vec::new(),
             has_compaction: false,
             is_idle: false,
             timing: Timing::default(),
@@ -170,7 +173,10 @@ impl World {
             site_label: self.site_label.clone(),
             folder: PathBuf::from(name),
             local_retention: self.local_retention,
-            memory_limit_bytes: self.memory_limit_bytes,
+            memory_limit_bytes: match self.larger_machines.iter().any(|larger| larger == name) {
+                true => self.memory_limit_bytes / 2 * 3,
+                false => self.memory_limit_bytes,
+            },
             snapshot_bytes: (!self.is_idle).then_some(SNAPSHOT_BYTES),
             log_tail: self.log_tail,
             digest_every: if self.is_idle { IDLE_PERIOD } else { DIGEST_EVERY },

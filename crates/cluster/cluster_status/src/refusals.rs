@@ -21,7 +21,7 @@ const SITES_WITH_PROBLEM: usize = 20;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 impl ClusterStatus {
-    /// The series that the ingesters have refused for lack of memory during the last five minutes. An ingester that does not answer
+    /// The series that the ingesters are refusing for lack of memory. An ingester that does not answer
     /// is left out, because meta keeps its last report for ever.
     pub fn refused_series(&self) -> impl Iterator<Item = &RefusedSeries> {
         let answering = self.nodes.iter().filter(|node| node.state != NodeState::Gone && !node.is_silent);
@@ -75,7 +75,7 @@ impl Explosion<'_> {
         let place = format!("{job}{}{}", at_sites(&sites), in_tenant(tenant));
         let what = match metric {
             Some(metric) => format!("The metric {metric:?}{place} fills the heads"),
-            None => format!("The metrics{place} fill the heads, above all {largest_metric:?}"),
+            None => format!("Many metrics{place} fill the heads, such as {largest_metric:?}"),
         };
         let cause = match label.as_str() {
             "" => String::new(),
@@ -83,31 +83,35 @@ impl Explosion<'_> {
             label => format!(", with new values of the label {label:?}"),
         };
         let count = self.series_count();
-        let text = format!("{what}{cause}: about {count} of these series were refused in the last five minutes.");
+        let text = format!("{what}{cause}: about {count} of these series are being refused.");
         let only_site = if let [site] = sites[..] { site } else { "" };
         let remedy = self.drop_command(site_label, only_site);
         leading_to_cardinality(Problem { remedy, ..Problem::new(Check::SeriesExploding, text) }, tenant, only_site)
     }
 
-    /// The command that drops the exploding series for a day; `None` if rules record them. An empty `site` stands for all sites.
+    /// The command that drops the exploding series for a day. An empty `site` stands for all sites.
+    ///
+    /// There is no command unless one metric has the series, and its targets are not new: a drop would then hit healthy metrics.
     fn drop_command(&self, site_label: &SiteLabel, site: &str) -> Option<String> {
         let Culprit { tenant, job, metric, largest_metric, label, .. } = self.culprit;
         // By convention, only the names of recorded series have a colon.
         if largest_metric.contains(':') || largest_metric.starts_with("ALERTS") {
             return None;
         }
+        if [site_label.as_str(), "job", "instance", "pod"].contains(&label.as_str()) {
+            return None;
+        }
         let job = job.as_deref().unwrap_or_default();
-        let of_metric = match metric {
+        let of_metric = match metric.as_ref()? {
             // The series of a histogram or a summary explode together.
-            Some(family) if family != largest_metric && model::is_legacy_metric_name(family) => {
-                Matcher::new(MatchOp::Regex, METRIC_NAME, &format!("{family}(_bucket|_sum|_count|_created)?")).ok()
+            family if family != largest_metric && model::is_legacy_metric_name(family) => {
+                Matcher::new(MatchOp::Regex, METRIC_NAME, &format!("{family}(_bucket|_sum|_count|_created)?")).ok()?
             }
-            None if label == METRIC_NAME && !job.is_empty() => None,
-            _ => Some(Matcher::equal(METRIC_NAME, largest_metric)),
+            _ => Matcher::equal(METRIC_NAME, largest_metric),
         };
         let of_place = [(site_label.as_str(), site), ("job", job)].into_iter().filter(|(_, value)| !value.is_empty());
         let matchers: Vec<Matcher> =
-            of_place.map(|(name, value)| Matcher::equal(name, value)).chain(of_metric).collect();
+            of_place.map(|(name, value)| Matcher::equal(name, value)).chain([of_metric]).collect();
         let reason = if model::is_legacy_label_name(label) {
             format!("the label {label} explodes")
         } else {
@@ -136,9 +140,8 @@ fn is_same_explosion(one: &Culprit, other: &Culprit) -> bool {
 
 /// The problems for the refused series that belong to no culprit, from their number by tenant and site.
 fn problems_of_full_heads(series_by_site: BTreeMap<(&str, &str), u64>) -> Vec<Problem> {
-    let text = |count: u64, place: String| {
-        format!("The heads are full: about {count} new series{place} were refused in the last five minutes.")
-    };
+    let text =
+        |count: u64, place: String| format!("The heads are full: about {count} new series{place} are being refused.");
     let mut named = largest_first(&series_by_site);
     let rest = named.split_off(named.len().min(SITES_WITH_PROBLEM));
     let mut problems = Vec::new();
@@ -206,7 +209,6 @@ mod tests {
             metric: Some("logins_total".to_owned()),
             largest_metric: "logins_total".to_owned(),
             label: "user_id".to_owned(),
-            ..Culprit::default()
         }
     }
 
@@ -238,7 +240,7 @@ mod tests {
             check: Check::SeriesExploding,
             id: "RingwoodSeriesExploding".to_owned(),
             text: "The metric \"logins_total\" of job \"app\" at site \"eu\" fills the heads, with new values of the label \
-                   \"user_id\": about 1000 of these series were refused in the last five minutes."
+                   \"user_id\": about 1000 of these series are being refused."
                 .to_owned(),
             next: "open the web page /cardinality?site=eu".to_owned(),
             page: Some("cardinality?site=eu".to_owned()),
@@ -275,8 +277,10 @@ mod tests {
         let expected =
             r#"'{cluster="it'\''s",job="app",__name__=~"took(_bucket|_sum|_count|_created)?"}' --tenant='team' "#;
         assert!(of_histogram.contains(expected), "{of_histogram}");
-        let of_names = remedy(Culprit { metric: None, label: METRIC_NAME.to_owned(), ..logins() }).unwrap();
-        assert!(of_names.contains(r#",job="app"}' "#), "{of_names}");
+        for label in [METRIC_NAME, "user_id"] {
+            assert_eq!(remedy(Culprit { metric: None, label: label.to_owned(), ..logins() }), None, "{label}");
+        }
+        assert_eq!(remedy(Culprit { label: "instance".to_owned(), ..logins() }), None);
         assert_eq!(remedy(named("user:logins:rate5m", "user:logins:rate5m")), None);
     }
 
@@ -286,8 +290,8 @@ mod tests {
         let reports = ["a", "b", "c", "d", "e"].into_iter().zip(1..);
         let problems =
             examine(vec![ingester(reports.map(|(site, n)| refused(site, n, Some(names.clone()))).collect())]);
-        let expected = "The metrics of job \"app\" at the sites \"e\", \"d\", \"c\" and 2 more fill the heads, above all \
-                        \"logins_total\", with ever new metric names: about 15 of these series were refused in the last five minutes.";
+        let expected = "Many metrics of job \"app\" at the sites \"e\", \"d\", \"c\" and 2 more fill the heads, such as \
+                        \"logins_total\", with ever new metric names: about 15 of these series are being refused.";
         assert_eq!(Vec::from_iter(problems.iter().map(|it| &it.text)), [expected]);
         assert_eq!(problems[0].next, "open the web page /cardinality");
     }
@@ -298,8 +302,10 @@ mod tests {
         let problems = examine(vec![first, ingester(vec![refused("us", 100, None)])]);
         let checks = Vec::from_iter(problems.iter().map(|it| it.check));
         assert_eq!(checks, [Check::SeriesExploding, Check::SeriesRefused, Check::SeriesRefused]);
-        assert!(problems[1].text.starts_with("The heads are full: about 600 new series at site \"us\" were refused"));
-        assert!(problems[2].text.starts_with("The heads are full: about 7 new series were refused"));
+        assert!(
+            problems[1].text.starts_with("The heads are full: about 600 new series at site \"us\" are being refused")
+        );
+        assert!(problems[2].text.starts_with("The heads are full: about 7 new series are being refused"));
     }
 
     #[test]

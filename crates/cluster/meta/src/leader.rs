@@ -363,7 +363,8 @@ impl Leader {
         let room = MOVES.max(state.nodes_in_service().count() / NODES_PER_MOVE).saturating_sub(moving);
         let leaders = self.shard_leaders();
         let trend = if self.steady_for() < STEADY_FOR_REPLICAS { Trend::Growing } else { Trend::Steady };
-        let mut changes = placement::changes(state, &self.series_with_even_sites(), trend, room);
+        let free_series = self.free_series(&self.observed.lock());
+        let mut changes = placement::changes(state, &self.series_with_even_sites(), &free_series, trend, room);
         // Only its first voters can initialize a shard, so one that never had a leader must not move.
         changes.retain(|id, _| *id == ShardId::META || leaders.contains_key(id) || !map.shards[id].is_stable());
         for (id, shard) in &changes {

@@ -42,10 +42,13 @@ pub(crate) enum Trend {
 /// shard (`series`); preferred leaders are spread. Replicas that an operator placed are only repaired. A move under way
 /// continues, unless its target is lost.
 ///
+/// A replica moves for the load only to a node whose `free_series` suffice for it, because no limit can refuse its series there.
+///
 /// A shard whose nodes have all gone is not changed, since its data are lost.
 pub(crate) fn changes(
     state: &ClusterState,
     series: &BTreeMap<ShardId, u64>,
+    free_series: &BTreeMap<NodeId, u64>,
     trend: Trend,
     room: usize,
 ) -> BTreeMap<ShardId, Shard> {
@@ -56,7 +59,12 @@ pub(crate) fn changes(
         plan.repair(*id, count);
     }
     map.shards.keys().for_each(|id| plan.spread_over_zones(*id));
-    plan.balance_replicas(trend);
+    let has_room = |plan: &Plan<'_>, id: ShardId, node: NodeId| {
+        let is_added = |shard_id: &ShardId, shard: &Shard| *shard_id == id || shard.joining.contains(&node);
+        let added = plan.shards.iter().filter(|(shard_id, shard)| is_added(shard_id, shard));
+        free_series.get(&node).is_none_or(|free| added.filter_map(|(id, _)| series.get(id)).sum::<u64>() <= *free)
+    };
+    plan.balance_replicas(trend, has_room);
     plan.balance_leaders();
     plan.changed
 }
@@ -232,9 +240,9 @@ impl<'a> Plan<'a> {
     }
 
     /// Moves replicas from loaded nodes to less loaded ones, as long as that pays off.
-    fn balance_replicas(&mut self, trend: Trend) {
+    fn balance_replicas(&mut self, trend: Trend, has_room: impl Fn(&Self, ShardId, NodeId) -> bool) {
         while self.room > 0 {
-            let Some((id, wanted)) = self.best_move(trend) else { return };
+            let Some((id, wanted)) = self.best_move(trend, |id, node| has_room(self, id, node)) else { return };
             if !self.move_to(id, &wanted) {
                 return;
             }
@@ -242,7 +250,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The move that balances loads best: it reduces the sum of their squares most.
-    fn best_move(&self, trend: Trend) -> Option<(ShardId, Vec<NodeId>)> {
+    fn best_move(&self, trend: Trend, has_room: impl Fn(ShardId, NodeId) -> bool) -> Option<(ShardId, Vec<NodeId>)> {
         let mut best: Option<(f64, ShardId, NodeId, NodeId)> = None;
         let may_move = |id: ShardId, shard: &Shard| id != ShardId::META && self.is_settled(shard) && !shard.by_hand;
         let targets = self.targets();
@@ -261,9 +269,9 @@ impl<'a> Plan<'a> {
                 let is_better =
                     |surplus: f64| surplus >= MIN_GAIN * weight && best.is_none_or(|(most, ..)| gain(surplus) > most);
                 let mut better = surpluses.take_while(|(_, surplus)| is_better(*surplus));
-                if let Some((to, surplus)) =
-                    better.find(|(to, _)| is_due(from, to) && self.keeps_zones(&shard.replicas, *from, *to))
-                {
+                if let Some((to, surplus)) = better.find(|(to, _)| {
+                    is_due(from, to) && self.keeps_zones(&shard.replicas, *from, *to) && has_room(*id, *to)
+                }) {
                     best = Some((gain(surplus), *id, *from, to));
                 }
             }

@@ -316,7 +316,7 @@ impl Meta for MetaService {
         let who = format!("node {}", request.node_id);
         let state = replica.group.view().await.1.into_state();
         check_level(&state, who, request.feature_level)?;
-        let neighbours = replica.leader.pressure_of_neighbours(&request, state.shard_map.as_deref());
+        let neighbours = replica.leader.pressure_of_neighbours(&request);
         replica.leader.heartbeat(request)?;
         Ok(Response::new(meta::HeartbeatReply { wall_ms: replica.leader.wall_ms(), neighbours }))
     }

@@ -73,6 +73,7 @@ pub use groups::Groups;
 pub use grpc_network::RaftNetwork;
 pub use grpc_service::RaftService;
 pub use network::{AppendStream, Duplex, Network, SnapshotStream, Unreachable};
+pub use probes::Notes;
 pub use state_machine::{StateMachine, TooNew};
 pub use status::{CAUGHT_UP_ENTRIES, GroupStatus, RaftRole};
 pub use typed_group::Group;

@@ -1,17 +1,17 @@
 //! Replaces leaders that are slow or half connected: docs/adr/0025-slow-parts.md.
 //!
 //! The heartbeats of such a leader still prevent elections. So each node probes the other voters of its groups, and treats a leader
-//! that is far slower than the rest like one whose connection has broken.
+//! that is far slower than the rest like one whose connection has broken. The replies also carry the [`Notes`] of the application.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
 use model::NodeId;
 use parking_lot::Mutex;
-use proto::raft::{self, call::Call as Ask, reply::Reply as Told};
+use proto::raft::{self, call::Call, reply::Reply};
 use raftlog::LogDevice;
 use stdx::Tasks;
 use tokio::sync::Notify;
@@ -24,6 +24,15 @@ use crate::{Groups, Network, RaftGroup};
 /// Does not pass a link with a wrong MTU.
 static PADDING: [u8; transport::PADDING_BYTES] = [0; _];
 
+/// Small messages that the application of a node sends to the other voters of its groups, about once a second. They need no leader.
+pub trait Notes: Send + Sync {
+    /// The present note of this node; empty if there is none.
+    fn own_note(&self) -> Bytes;
+
+    /// Takes the note of another node.
+    fn receive_note(&self, from: NodeId, note: Bytes);
+}
+
 /// What a node has measured.
 #[derive(Default)]
 pub(crate) struct Probes {
@@ -34,9 +43,18 @@ pub(crate) struct Probes {
     complaints: Mutex<Complaints>,
     latencies: Mutex<Latencies>,
     sync_times: Arc<Mutex<SyncTimes>>,
+    notes: OnceLock<Box<dyn Notes>>,
 }
 
 impl Groups {
+    /// Exchanges notes with other nodes from now on.
+    ///
+    /// # Panics
+    /// If it is called twice.
+    pub fn exchange_notes(&self, notes: impl Notes + 'static) {
+        assert!(self.probes().notes.set(Box::new(notes)).is_ok(), "a node has one source of notes");
+    }
+
     /// The same device, whose syncs count for the latency of this node.
     pub fn timed_log(&self, device: Arc<dyn LogDevice>) -> Arc<dyn LogDevice> {
         Arc::new(TimedLog { device, times: self.probes().sync_times.clone(), clock: self.clock().clone() })
@@ -86,6 +104,7 @@ impl Groups {
             sync_ms: self.sync_time().as_millis() as u64,
             round_trip_ms: round_trip.as_millis() as u64,
             padding: probe.padding,
+            note: self.probes().notes.get().map(|notes| notes.own_note()).unwrap_or_default(),
         }
     }
 
@@ -108,14 +127,19 @@ impl Groups {
     /// `None` if there is no reply in time.
     async fn probe(&self, node: NodeId, probe: raft::Probe, network: &dyn Network) -> Option<Probed> {
         let began = self.clock().now();
-        let call = raft::Call { id: 0, group: 0, call: Some(Ask::Probe(probe)) };
+        let call = raft::Call { id: 0, group: 0, call: Some(Call::Probe(probe)) };
         let reply = match network.call(node, call, PROBE_LIMIT).await.ok()?.reply {
-            Some(Told::Probe(reply)) => reply,
+            Some(Reply::Probe(reply)) => reply,
             // A refusal still shows the round trip.
             _ => raft::ProbeReply::default(),
         };
         let round_trip = self.clock().now() - began;
         let latency = round_trip.max(Duration::from_millis(reply.round_trip_ms)) + Duration::from_millis(reply.sync_ms);
+        if let Some(notes) = self.probes().notes.get()
+            && !reply.note.is_empty()
+        {
+            notes.receive_note(node, reply.note);
+        }
         Some(Probed { round_trip, latency })
     }
 

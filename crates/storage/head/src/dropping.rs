@@ -71,15 +71,10 @@ fn lower_charges_of_ended_series(store: &mut SeriesStore) {
             store.charges.forget_samples(series.id());
         }
     }
-    for at in 0..store.targets.len() {
-        let Some(target) = store.targets.get_mut(at).and_then(Option::as_mut) else { continue };
-        let extra_units = store.charges.extra_units();
+    for target in store.targets.iter().flatten() {
         for member in target.members.dormant.keys() {
             store.charges.forget_samples(target.members.series[*member as usize]);
         }
-        let freed_units = u32::try_from(extra_units - store.charges.extra_units()).unwrap_or(u32::MAX);
-        let target = Arc::make_mut(target);
-        target.split_off = target.split_off.saturating_sub(freed_units);
     }
 }
 
@@ -128,8 +123,6 @@ fn drop_from_target(head: &mut TenantHead, at: u32, dropping: &Dropping<'_>) {
         // Their ids may be reused by series with other start timestamps and totals.
         let gone: BTreeSet<u32> = over.iter().map(|member| target.members.series[*member as usize]).collect();
         target.starts = target.starts.without(&gone);
-        let units = gone.iter().map(|series| head.store.charges.of(*series).units());
-        target.split_off = units.fold(target.split_off, u32::saturating_sub);
         if let Some(totals) = &mut target.totals {
             totals.remove(&gone);
         }

@@ -65,8 +65,6 @@ pub struct Head {
     fences: Fences,
     /// How many series were dropped since this head was created or loaded. It is not saved, so only metrics may depend on it.
     removed_series: u64,
-    /// The sum of [`crate::store::target::Target::split_off`]. It is not saved.
-    split_off_series: u64,
     /// See [`Self::charges_version`]. It is not saved.
     charges_version: u64,
     position: LogPosition,
@@ -104,12 +102,6 @@ impl Head {
             unshipped_cuts: self.cuts.unshipped.len() as u64,
             exemplars: self.exemplars.len() as u64,
         }
-    }
-
-    /// The part of [`Self::charged_units`] for series that are only kept for their samples from before a split, because other parts of
-    /// their targets continue them. It is an estimate, and cheap.
-    pub fn split_off_series(&self) -> u64 {
-        self.split_off_series
     }
 
     /// The number of series. Cheap.

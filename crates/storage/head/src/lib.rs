@@ -57,6 +57,7 @@ pub use handover::export::SlotExport;
 pub use head::view::HeadView;
 pub use head::{Head, HeadStats};
 pub use limits::HeadLimits;
+pub use scrape::layout::request_again_after;
 pub use select::cancel::IsWanted;
 pub use select::census::{Census, Departed, EarlierSeries, IsOwn, Moves};
 pub use select::chunks::{Selected, SelectedChunk};

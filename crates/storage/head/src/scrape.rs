@@ -13,7 +13,7 @@ mod context;
 mod end;
 mod increases;
 mod late;
-mod layout;
+pub(crate) mod layout;
 mod legacy;
 mod parts;
 mod reserve;

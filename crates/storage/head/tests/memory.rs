@@ -37,7 +37,11 @@ enum LabelKind {
 enum SampleKind {
     Float,
     FloatWithStart,
-    Histogram { buckets: u32 },
+    /// A histogram whose first sample has `first_buckets`, and whose later samples have `buckets`.
+    Histogram {
+        first_buckets: u32,
+        buckets: u32,
+    },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -65,7 +69,8 @@ fn counter(series: u32, bucket: u32, step: u32) -> f64 {
 }
 
 fn value(kind: SampleKind, series: u32, step: u32) -> Value {
-    let SampleKind::Histogram { buckets } = kind else { return Value::Float(counter(series, 0, step)) };
+    let SampleKind::Histogram { first_buckets, buckets } = kind else { return Value::Float(counter(series, 0, step)) };
+    let buckets = if step == 0 { first_buckets } else { buckets };
     let positive_buckets: Vec<f64> = (0..buckets).map(|bucket| counter(series, bucket, step)).collect();
     let count = positive_buckets.iter().sum();
     Value::Histogram(Arc::new(Histogram {
@@ -129,7 +134,7 @@ fn check_charge(source: Source, label_kind: LabelKind, sample_kind: SampleKind) 
     let sizes = format!(
         "{source:?}, {label_kind:?}, {sample_kind:?}: {each_reserved} reserved, {each_charged} charged, {each_allocated} allocated"
     );
-    assert_eq!(head.charged_units() * SERIES_BYTES, charged, "samples of the same size change no charge");
+    assert_eq!(head.charged_units() * SERIES_BYTES, charged, "the later samples change no charge");
     // The head has forgotten the size of ordinary labels when it charges the first sample, so it may round differently.
     let is_reserved = reserved.abs_diff(charged) <= u64::from(SERIES) * SERIES_BYTES && reserved >= charged;
     // Charges are rounded to the nearest unit.
@@ -143,7 +148,8 @@ fn check_charge(source: Source, label_kind: LabelKind, sample_kind: SampleKind) 
 fn charges_are_close_to_allocations() {
     use LabelKind::{LongValue, ManyNames, ManyValues, Ordinary, Shared};
     let of_labels = [Ordinary, Shared, LongValue, ManyValues, ManyNames].map(|kind| (kind, SampleKind::Float));
-    let of_histograms = [1, 40, 150].map(|buckets| (Ordinary, SampleKind::Histogram { buckets }));
+    let of_histograms = [(1, 39), (40, 40), (150, 150)]
+        .map(|(first_buckets, buckets)| (Ordinary, SampleKind::Histogram { first_buckets, buckets }));
     check_charge(Source::Push, Ordinary, SampleKind::FloatWithStart);
     for source in [Source::Push, Source::Scrape] {
         for (labels, samples) in of_labels.into_iter().chain(of_histograms) {

@@ -4,7 +4,7 @@
 //! shards that it leads, answers reads if its replica is fresh enough, and, as a leader, cuts and ships blocks.
 //!
 //! A leader batches records into entries, with its time and its verdicts (`write`). The verdicts name the new series that get no
-//! memory, so that all replicas decide alike. When the heads are nearly full, those are the series of the sender that has grown most
+//! memory, so that all replicas decide alike. When the heads are nearly full, those are the series of the senders that have used up their share
 //! (`memory`), and shards free the memory of ended series early (`ship`). The shards of a tenant divide its series limits in rounds,
 //! without meta (`quotas`).
 //!

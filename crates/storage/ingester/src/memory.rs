@@ -1,9 +1,16 @@
-//! The memory of the heads on this node.
+//! The memory of the heads on this node: docs/adr/0027-label-explosions.md.
 //!
-//! The [`budget`] tells how many more series fit. When the heads are nearly full, [`growth`] finds the sender that has filled them.
+//! The crate `capacity` decides which new series are admitted. This module gathers what that decision needs: the [`budget`] knows how
+//! full the heads are, [`scopes`] assigns series to scopes, and a [`survey`] finds the ended series. The [`diagnosis`] explains
+//! refusals to operators, and has no part in the decision.
 
 pub(crate) mod budget;
-pub(crate) mod growth;
+pub(crate) mod diagnosis;
+pub(crate) mod file;
+pub(crate) mod report;
+pub(crate) mod scopes;
+mod sketch;
+pub(crate) mod survey;
 
 use std::sync::Arc;
 
@@ -12,32 +19,41 @@ use stdx::{Clock, CpuPool};
 use telemetry::Registry;
 
 use self::budget::MemoryBudget;
-use self::growth::{Reports, Tracker};
+use self::diagnosis::Refused;
+use self::report::Reports;
+use self::scopes::NewNames;
 
-/// What a node knows about the memory of its heads, to decide which new series it admits.
+/// What a node knows about the memory of its heads.
 pub(crate) struct HeadMemory {
     pub(crate) budget: MemoryBudget,
-    /// Records under pressure take turns here, which also bounds the memory of their decoded series.
-    pub(crate) tracker: Arc<tokio::sync::Mutex<Tracker>>,
+    /// Records that have to be decoded take turns here, so that no two of them get the same memory.
+    pub(crate) turn: Arc<tokio::sync::Mutex<Turn>>,
     pub(crate) reports: Reports,
-    /// The pool that decodes records and counts heads. Writes must not wait for queries.
+    /// The pool that decodes records and surveys heads. Writes must not wait for queries.
     pub(crate) pool: CpuPool,
 }
 
+/// What the decisions about records leave for each other.
+#[derive(Default)]
+pub(crate) struct Turn {
+    pub(crate) new_names: NewNames,
+    pub(crate) refused: Refused,
+}
+
 impl HeadMemory {
-    /// `saved` is the pressure that the node was under before its restart.
+    /// `saved` is the state of the heads before the node's restart.
     pub(crate) fn new(
         limit_bytes: u64,
-        saved: Option<&HeadPressure>,
+        saved: &HeadPressure,
         pool: &CpuPool,
         clock: &Clock,
         registry: &Registry,
     ) -> Self {
-        let saved = saved.cloned().unwrap_or_default();
-        let budget = MemoryBudget::new(limit_bytes, &saved, clock.clone());
-        let tracker = Tracker::new(saved.culprits, clock.now());
-        let reports = Reports::register(registry);
-        reports.update_culprits(&tracker);
-        Self { budget, tracker: Arc::new(tracker.into()), reports, pool: pool.sibling("admission") }
+        Self {
+            budget: MemoryBudget::new(limit_bytes, saved, clock.clone()),
+            turn: Arc::default(),
+            reports: Reports::register(registry),
+            pool: pool.sibling("admission"),
+        }
     }
 }

@@ -34,7 +34,7 @@ use crate::fatal::{FatalError, FatalErrors};
 use crate::ingest_service::IngestService;
 use crate::memory::HeadMemory;
 use crate::memory::budget::Resource;
-use crate::memory::growth::PressureFile;
+use crate::memory::file::PressureFile;
 use crate::meta_leader::catalog::OwnedCatalog;
 use crate::meta_leader::compaction::{CompactionService, start_worker};
 use crate::meta_leader::owner::OwnerService;
@@ -175,6 +175,7 @@ impl Ingester {
         let pressure_file = PressureFile::open(env.disk.clone(), env.saving.clone(), &config.folder).await;
         let memory =
             HeadMemory::new(config.memory_limit_bytes, pressure_file.saved(), &env.applying, &env.clock, &env.registry);
+        groups.exchange_notes(memory.budget.clone());
         let coordinator = Coordinator::new(env.tenants.clone(), client.clone(), env.clock.clone(), &env.registry);
         let usage = Arc::new(Usage::register(&env.registry));
         let quotas =

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster_state::ClusterState;
 use model::{NodeId, SLOT_COUNT, ShardId, TenantId};
-use ring::{Shard, ShardMap, Stage};
+use ring::{ShardMap, Stage};
 
 /// The nodes that have a replica of a shard, or are getting one.
 pub(crate) fn nodes_of(state: &ClusterState, shard: ShardId) -> Vec<NodeId> {
@@ -12,28 +12,11 @@ pub(crate) fn nodes_of(state: &ClusterState, shard: ShardId) -> Vec<NodeId> {
     shard.map_or_else(Vec::new, |shard| shard.replicas.iter().chain(&shard.joining).copied().collect())
 }
 
-/// The data shards that each node other than `own` has a replica of, or is getting one of.
-pub(crate) fn shards_of_other_nodes(state: &ClusterState, own: NodeId) -> BTreeMap<NodeId, BTreeSet<ShardId>> {
-    let mut shards_by_node = BTreeMap::<NodeId, BTreeSet<ShardId>>::new();
-    for (id, shard) in data_shards(state) {
-        for node in shard.replicas.iter().chain(&shard.joining).filter(|node| **node != own) {
-            shards_by_node.entry(*node).or_default().insert(id);
-        }
-    }
-    shards_by_node
-}
-
-/// The most data shards that one ingester has a replica of. The leaders of all these shards fill its heads at the same time.
-pub(crate) fn most_shards_of_a_node(state: &ClusterState) -> usize {
-    let mut counts = BTreeMap::<NodeId, usize>::new();
-    data_shards(state).flat_map(|(_, shard)| &shard.replicas).for_each(|node| *counts.entry(*node).or_default() += 1);
-    counts.into_values().max().unwrap_or(0)
-}
-
-/// All shards but meta.
-fn data_shards(state: &ClusterState) -> impl Iterator<Item = (ShardId, &Shard)> {
-    let shards = state.shard_map.iter().flat_map(|map| map.shards.iter());
-    shards.map(|(id, shard)| (*id, shard)).filter(|(id, _)| *id != ShardId::META)
+/// The other nodes that share a data shard with a node, or are about to.
+pub(crate) fn neighbours_of(state: &ClusterState, own: NodeId) -> BTreeSet<NodeId> {
+    let shards = state.shard_map.iter().flat_map(|map| map.shards.keys());
+    let of_shards = shards.filter(|id| **id != ShardId::META).map(|id| nodes_of(state, *id));
+    of_shards.filter(|nodes| nodes.contains(&own)).flatten().filter(|node| *node != own).collect()
 }
 
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.

@@ -28,7 +28,7 @@ use self::counters::{Counters, Counts};
 use self::rate::{Rates, Samples};
 use self::scrapes::Scrapes;
 use self::settings::{idle_ms, series_limits};
-use crate::memory::growth::TenantEndings;
+use crate::memory::survey::TenantEndings;
 
 /// How long a node waits for a round that it has asked for.
 const ROUND_LIMIT: Duration = Duration::from_secs(30);

@@ -21,7 +21,7 @@ use transport::{ErrorKind, Nodes, RpcError};
 use crate::damage::Damage;
 use crate::memory::HeadMemory;
 use crate::memory::budget::MemoryBudget;
-use crate::memory::growth::{Heads, ShardHead};
+use crate::memory::survey::{Heads, ShardHead};
 use crate::metrics::Metrics;
 use crate::placement::nodes_of;
 use crate::quotas::Quotas;
@@ -199,14 +199,13 @@ impl Replicas {
         join_all(self.all().iter().map(|replica| replica.stop())).await;
     }
 
-    /// The heads of all replicas of a node, for a census.
+    /// The heads of all replicas of a node, for a survey.
     pub(crate) async fn view_heads(&self) -> Heads {
         let seen_at = self.clock().now();
         let mut shards = Vec::new();
         for replica in self.all() {
-            let is_loaded = replica.is_loaded();
             let view = HeadView::clone(&replica.group.view().await.1);
-            shards.push(ShardHead { shard: replica.shard, view, is_loaded });
+            shards.push(ShardHead { shard: replica.shard, view });
         }
         Heads { shards, endings: self.quotas().endings(), seen_at }
     }

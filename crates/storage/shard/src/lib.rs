@@ -7,4 +7,4 @@
 mod machine;
 mod records;
 
-pub use machine::{Mark, SeriesCounts, ShardMachine, ShardView};
+pub use machine::{Mark, ShardMachine, ShardView};

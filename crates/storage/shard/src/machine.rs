@@ -28,21 +28,7 @@ pub struct ShardMachine {
     /// The state as of the last digest entry, until it is taken. Not part of the replicated state.
     marked: Arc<Mutex<Option<Mark>>>,
     /// Not part of the replicated state.
-    counts: Arc<SeriesCounts>,
-}
-
-/// The series of a shard after its last applied entry, each counted by its charge: see [`Head::charged_units`]. The numbers can be read
-/// while the next entry is being applied.
-#[derive(Debug, Default)]
-pub struct SeriesCounts {
-    /// All series.
-    pub all: AtomicU64,
-    /// See [`Head::split_off_series`].
-    pub split_off: AtomicU64,
-    /// The series that have moved here from other shards since a reader has last reset this number. [`Self::all`] has them already.
-    pub adopted: AtomicU64,
-    /// See [`Head::last_handover`]. Unlike [`Self::adopted`], this number is also known for the series of a snapshot.
-    pub last_handover: AtomicU64,
+    charged_units: Arc<AtomicU64>,
 }
 
 /// The state as of an entry that requested a digest.
@@ -85,18 +71,16 @@ impl Deref for ShardView {
 impl ShardMachine {
     /// An empty shard. Every replica must start with the same limits: those of the cluster.
     pub fn new(limits: HeadLimits) -> Self {
-        Self { head: Head::new(limits), marked: Arc::default(), counts: Arc::default() }
+        Self { head: Head::new(limits), marked: Arc::default(), charged_units: Arc::default() }
     }
 
-    /// The numbers of series, which follow the state.
-    pub fn series_counts(&self) -> &Arc<SeriesCounts> {
-        &self.counts
+    /// [`Head::charged_units`] after the last applied entry. The number can be read while the next entry is being applied.
+    pub fn charged_units(&self) -> &Arc<AtomicU64> {
+        &self.charged_units
     }
 
     fn count_series(&self) {
-        self.counts.all.store(self.head.charged_units(), Ordering::Relaxed);
-        self.counts.split_off.store(self.head.split_off_series(), Ordering::Relaxed);
-        self.counts.last_handover.store(self.head.last_handover(), Ordering::Relaxed);
+        self.charged_units.store(self.head.charged_units(), Ordering::Relaxed);
     }
 
     fn command(&mut self, log_index: u64, command: &Command) -> Vec<entry::RecordAnswer> {
@@ -218,21 +202,14 @@ impl StateMachine for ShardMachine {
     fn apply(&mut self, log_index: u64, command: Bytes) -> Result<Bytes, TooNew> {
         let records = match entry::Entry::decode(command) {
             Ok(entry::Entry { entry: Some(command) }) => {
-                let series_before = self.counts.all.load(Ordering::Relaxed);
                 let charges_version = self.head.charges_version();
                 let answers = self.command(log_index, &command);
                 // Counting visits each tenant, so a batch without new series is spared.
-                let has_split = self.head.split_off_series() != self.counts.split_off.load(Ordering::Relaxed);
                 if !matches!(command, Command::Batch(_))
-                    || has_split
                     || self.head.charges_version() != charges_version
                     || answers.iter().any(|answer| answer.new_series > 0)
                 {
                     self.count_series();
-                }
-                if matches!(command, Command::Adopt(_) | Command::ResizeTenant(_) | Command::PlaceSites(_)) {
-                    let adopted = self.head.charged_units().saturating_sub(series_before);
-                    self.counts.adopted.fetch_add(adopted, Ordering::Release);
                 }
                 answers
             }

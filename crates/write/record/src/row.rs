@@ -326,8 +326,6 @@ pub struct RecordResult {
     pub lacks_series: bool,
     /// For a scrape: one series whose sample was rejected as out of order, duplicate or too old.
     pub rejected_series: Option<Labels>,
-    /// For a scrape: how many series have just gone to other parts of the target. The sender is not told.
-    pub split_off_series: u32,
 }
 
 /// Samples and exemplars of one series that were rejected for one reason.

@@ -30,7 +30,7 @@ export const overview: Definition = {
     }).description("By the leaders of all shards, once each."),
     graph("Head memory, share of limit", "percentunit", {
       "{{instance}}": ratio(own("ingester_head_memory_bytes"), own("ingester_head_memory_limit_bytes")),
-    }).description("The new series of a culprit are refused from 90 %, and all others at 100 %. Existing series continue."),
+    }).description("The new series of a culprit are refused from 90 %, and all others at 99 %. Existing series continue."),
     graph("CPU usage", CORES, { "{{instance}}": sumRate(ofJob("process_cpu_seconds_total"), "instance") }).description(
       "Cores that each process uses.",
     ),

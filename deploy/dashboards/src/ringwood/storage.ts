@@ -47,7 +47,7 @@ export const storage: Definition = {
     graph("Series refused for lack of memory", "short", {
       "of culprits": refused("ingester_culprit_refused_series"),
       "of others": refused("ingester_refused_series"),
-    }).description("Distinct series in five minutes. A culprit is refused from 90 % of the limit of the heads, and others at 100 %."),
+    }).description("Distinct series that are being refused. A culprit is refused from 90 % of the limit of the heads, and others at 99 %."),
     graph("Early cuts", "short", { "in an hour": sum(lastHour(own("ingester_early_cuts_total"))) }).description(
       "Cuts before the end of a window, which free the memory of ended series.",
     ),

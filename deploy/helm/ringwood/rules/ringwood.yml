@@ -179,33 +179,34 @@ groups:
       - alert: RingwoodSeriesExploding
         # Ingesters may describe one explosion differently, and a rule that records its series is a second culprit. So a site has one
         # alert, for the culprit with the most refusals in the last hour, which changes less often than the present maximum.
-        # The last operand drops a culprit without a site while its tenant has one with a site. The short ranges bridge a change of leader.
+        # The last operand drops a culprit without a site while its tenant has one with a site.
+        # An ingester reports a refused series until its sender would have offered it again, which also bridges a change of leader.
         expr: |
-          sum by (tenant, site, culprit_job, metric, label) (max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]))
+          sum by (tenant, site, culprit_job, metric, label) (ringwood_ingester_culprit_refused_series{job="ringwood"})
             and
           topk by (tenant, site) (
             1,
             sum by (tenant, site, culprit_job, metric, label) (sum_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[1h]))
               and on (tenant, site, culprit_job, metric, label)
-            max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]) > 0
+            ringwood_ingester_culprit_refused_series{job="ringwood"} > 0
           )
             unless on (tenant, site)
-          max by (tenant) (max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood", site!=""}[2m30s])) > 0
+          max by (tenant) (ringwood_ingester_culprit_refused_series{job="ringwood", site!=""}) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: >-
-            The metric {{ $labels.metric }}
+            {{ with $labels.metric }}The metric {{ . }}{{ else }}A group of metrics{{ end }}
             {{- with $labels.culprit_job }} of job {{ . }}{{ end }}
             {{- with $labels.site }} at site {{ . }}{{ end }}
-            {{- if ne $labels.tenant "anonymous" }} in tenant {{ $labels.tenant }}{{ end }}
-            {{- if eq $labels.label "__name__" }} and others with ever new names fill the heads
-            {{- else }} fills the heads{{ with $labels.label }}, with new values of the label {{ . }}{{ end }}{{ end }}:
-            about {{ $value | humanize }} new series were refused in five minutes.
+            {{- if ne $labels.tenant "anonymous" }} in tenant {{ $labels.tenant }}{{ end }} fills the heads
+            {{- if eq $labels.label "__name__" }}, with ever new names
+            {{- else }}{{ with $labels.label }}, with new values of the label {{ . }}{{ end }}{{ end }}:
+            about {{ $value | humanize }} new series are being refused.
           runbook: docs/runbooks/RingwoodSeriesExploding.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSeriesExploding.md"
       - alert: RingwoodSeriesRefused
-        # The gauge of the ingesters has the scraped, pushed and recorded series of no culprit. It keeps a single refusal for five
+        # The gauge of the ingesters has the scraped, pushed and recorded series of no culprit. It can keep a single refusal for some
         # minutes, which the offset filters out.
         # The counter of the scrapers also covers other causes and earlier releases, but includes the series of culprits. So it is
         # ignored during an explosion, unless an ingester refuses all new series for its disk, its memory or its full heads.
@@ -221,7 +222,7 @@ groups:
             sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0
               unless on ()
             (
-              max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[2m30s]) > 0
+              max_over_time(ringwood_ingester_culprit_refused_series{job="ringwood"}[5m]) > 0
                 unless on ()
               (
                 ringwood_ingester_disk_bytes{job="ringwood"} > (ringwood_ingester_disk_limit_bytes{job="ringwood"} > 0)

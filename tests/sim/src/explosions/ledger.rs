@@ -50,7 +50,7 @@ impl Ledger {
             if labels.metric() == PAGE_METRIC {
                 let scrapes = samples.into_iter().map(|(time_ms, value)| (time_ms, step_of(value)));
                 answer.scrapes.insert(labels.value("instance").to_owned(), scrapes.collect());
-            } else if labels.metric() == METRIC {
+            } else if labels.metric().starts_with(METRIC) {
                 let number = labels.value(NUMBER_LABEL).parse().with_context(|| format!("{labels} was never sent"))?;
                 for (time_ms, value) in samples {
                     ensure!(

@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use stdx::Rng;
 
+use super::Shape;
 use super::offer::STEP;
 use crate::plan::seconds;
 
@@ -22,8 +23,17 @@ pub struct Explosion {
     /// Whether the series belong to a site, which gets more slots as it grows. Otherwise they belong to the default tenant, and have
     /// no site.
     pub is_at_site: bool,
-    /// How many series fit into the heads of each ingester.
+    /// The form of the series.
+    #[serde(default)]
+    pub shape: Shape,
+    /// Whether another job fills four fifths of the heads when the run begins, and ends with the rollback.
+    #[serde(default)]
+    pub has_burst: bool,
+    /// How many series fit into the heads of the smallest ingester.
     pub limit_series: u32,
+    /// Whether all ingesters but the first have room for half as many series again.
+    #[serde(default)]
+    pub has_unequal_limits: bool,
     /// When the explosion begins, after the start of the run.
     #[serde(with = "seconds")]
     pub at: Duration,
@@ -47,22 +57,27 @@ impl Explosion {
     /// The explosion of a seed. It has random numbers of its own, so it leaves the rest of the seed's plan as it is.
     ///
     /// `has_churn` says whether other senders of the plan add series all the time. They add less than a twentieth of the limit for
-    /// each tenant, so that none of them counts as a culprit.
+    /// each tenant, so that they fit into the reserve.
     pub(crate) fn from_seed(seed: u64, has_churn: bool) -> Self {
         let rng = Rng::from_seed(seed ^ 0xe8b1_05e5);
         // The kinds take turns, so that a few seeds have all of them.
         let kind = seed / 4 % 6;
+        let source = [Source::Scrapes, Source::Pushes, Source::Rules][kind as usize % 3];
+        let shapes = Shape::all_of(source);
         Self {
-            source: [Source::Scrapes, Source::Pushes, Source::Rules][kind as usize % 3],
+            source,
             has_ending_series: kind >= 3,
             is_at_site: rng.below(3) == 0,
             limit_series: if has_churn { 20_000 } else { 8_000 },
             at: STEP * (2 + rng.below(3) as u32),
             lasts: STEP * (8 + rng.below(7) as u32),
+            shape: shapes[rng.below(shapes.len() as u64) as usize],
+            has_burst: rng.below(5) == 0,
+            has_unequal_limits: rng.below(3) == 0,
         }
     }
 
-    /// The limit of the heads of each ingester.
+    /// The limit of the heads of the smallest ingester.
     pub(crate) fn limit_bytes(&self) -> u64 {
         u64::from(self.limit_series) * SERIES_BYTES
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use distributor::{Config, Distributor, PushSettings};
 use futures::future::join_all;
-use model::{Labels, METRIC_NAME, RingName, STALE_NAN, Value};
+use model::{Histogram, Labels, METRIC_NAME, RingName, STALE_NAN, Span, Value};
 use proto::entry::Outcome;
 use record::PushedBatch;
 use ring::SITE_LABEL;
@@ -93,6 +93,13 @@ impl Client {
             if !model::is_stale(*value) {
                 hashes.insert(*number, labels.series_hash().0);
             }
+            if self.stream.shape.has_histogram(*number) {
+                // These series have a job of their own, because the ledger knows only floats.
+                batch.begin(
+                    self.labels_with(pod, *number, &[(METRIC_NAME, "seconds"), ("job", "latencies")]).borrowed(),
+                );
+                batch.add_sample(time_ms, histogram(model::is_stale(*value)), 0);
+            }
         }
         let tenant = &self.stream.tenant;
         // The batch must outlive its delivery, because a shard may ask for its labels.
@@ -119,12 +126,21 @@ impl Client {
     }
 
     fn labels_of(&self, pod: &str, number: u32) -> Labels {
-        Labels::from_pairs([
-            (METRIC_NAME, self.metric),
-            (SITE_LABEL, self.stream.site),
-            ("instance", pod),
-            ("job", self.stream.job),
-            (NUMBER_LABEL, &number.to_string()),
-        ])
+        let own = self.stream.shape.labels(self.metric, self.stream.job, number);
+        self.labels_with(pod, number, &Vec::from_iter(own.iter().map(|(name, value)| (&**name, &**value))))
     }
+
+    /// The labels of a series of the stream, with some that are added or replaced.
+    fn labels_with(&self, pod: &str, number: u32, own: &[(&str, &str)]) -> Labels {
+        let (Stream { site, job, .. }, number) = (&self.stream, number.to_string());
+        let mut pairs = BTreeMap::from([(SITE_LABEL, *site), ("instance", pod), ("job", job), (NUMBER_LABEL, &number)]);
+        pairs.extend(own.iter().copied());
+        Labels::from_pairs(pairs)
+    }
+}
+
+fn histogram(is_stale: bool) -> Value {
+    let (positive_spans, positive_buckets) = (vec![Span { offset: 0, length: 10 }], vec![1.0; 10]);
+    let with_buckets = Histogram { count: 10.0, positive_spans, positive_buckets, ..Histogram::default() };
+    Value::Histogram(Arc::new(if is_stale { Histogram::stale() } else { with_buckets }))
 }

@@ -15,7 +15,7 @@ use crate::simulation::Shared;
 
 /// The metric of the input. Its series have the numbers from 0 on.
 const INPUT: &str = "rule_input";
-/// The number of series of the input, which is the most that one rule records. It is less than a culprit has to grow by.
+/// The number of series of the input, which is the most that one rule records.
 const INPUT_SERIES: u32 = 300;
 
 pub(super) struct Recorder {

@@ -8,18 +8,18 @@ use std::time::Duration;
 use discovery::{Discovered, TargetGroup};
 use futures::future::BoxFuture;
 use http_client::{Body, HttpError, Outgoing, Transport};
-use model::{Labels, Matcher, RingName, TenantId, TimeRange};
+use model::{Labels, MatchOp, Matcher, RingName, TenantId, TimeRange};
 use ring::SITE_LABEL;
 use scraper::Job;
 use series::Consistency;
 use stdx::{Clock, Instant, Tasks, error_chain};
 use tokio::sync::watch;
 
-use super::Source;
 use super::ledger::Ledger;
 use super::offer::{Offer, Phase, STEP, value_of};
 use super::pusher::Pusher;
 use super::rules::Recorder;
+use super::{Shape, Source};
 use crate::scrapers::{Place, respond};
 use crate::simulation::Shared;
 use crate::{Event, ScraperNode};
@@ -46,6 +46,7 @@ pub(super) struct Stream {
     pub(super) offer: Offer,
     /// Whether each series has a pod of its own. Otherwise [`PODS`] pods share the series.
     pub(super) has_pod_per_series: bool,
+    pub(super) shape: Shape,
 }
 
 pub(super) struct Sender {
@@ -95,9 +96,13 @@ impl Transport for Pages {
         let pod = outgoing.request.uri().host().unwrap();
         let step = self.stream.offer.step_at(self.clock.wall_ms());
         let numbers = self.stream.offer.series_in(step).filter(|number| self.stream.pod_of(*number) == pod);
-        let lines: String = numbers
-            .map(|number| format!("{METRIC}{{{NUMBER_LABEL}=\"{number}\"}} {}\n", value_of(number, step)))
-            .collect();
+        let line = |number: u32| {
+            let labels = self.stream.shape.labels(METRIC, self.stream.job, number);
+            let ((_, metric), others) = labels.split_first().expect("a shape begins with the name");
+            let others: String = others.iter().map(|(name, value)| format!(",{name}=\"{value}\"")).collect();
+            format!("{metric}{{{NUMBER_LABEL}=\"{number}\"{others}}} {}\n", value_of(number, step))
+        };
+        let lines: String = numbers.map(line).collect();
         respond("text/plain", format!("{PAGE_METRIC} {}\n{lines}", value_of(0, step)))
     }
 }
@@ -144,7 +149,8 @@ impl Sender {
         let Shared { clock, outsider, trace, world, .. } = &self.shared;
         let Stream { tenant, job, .. } = &self.stream;
         let moment = self.ledger.now();
-        let reading = outsider.read_tenant(tenant, Matcher::equal("job", job), TimeRange::ALL, Consistency::Strong);
+        let of_job = Matcher::new(MatchOp::Regex, "job", &format!("{job}(-[0-9]+)?")).unwrap();
+        let reading = outsider.read_tenant(tenant, of_job, TimeRange::ALL, Consistency::Strong);
         let Some(Ok(answer)) = clock.timeout(READ_LIMIT, reading).await else {
             trace.note(format!("a read of job {job} failed"));
             world.coverage.note(Event::ReadFailed);

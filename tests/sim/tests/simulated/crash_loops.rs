@@ -1,4 +1,4 @@
-//! The heads of an ingester that is killed again and again stay near their limit, and its culprit stays refused.
+//! The heads of an ingester that is killed again and again stay near their limit, and give an explosion no second share.
 
 use std::ops::RangeFrom;
 use std::time::Duration;
@@ -60,7 +60,7 @@ struct PressedIngester {
 }
 
 impl PressedIngester {
-    /// Starts the ingester, and lets ten jobs fill its heads to 85 %. They grow so evenly that none of them is a culprit.
+    /// Starts the ingester, and lets ten jobs fill its heads to 85 %.
     async fn start() -> Self {
         let clock = virtual_clock(1_790_000_000_000);
         let params = ClusterParams { shards: 2, replication: 1, block_window_ms: 7_200_000 };
@@ -95,21 +95,22 @@ impl PressedIngester {
 #[tokio::test(start_paused = true)]
 async fn restarts_make_no_room_for_series() {
     let ingester = PressedIngester::start().await;
-    assert_eq!(ingester.series_after_crash_loop().await, CAPACITY);
+    let series = ingester.series_after_crash_loop().await;
+    assert!((CAPACITY * 97 / 100..=CAPACITY).contains(&series), "{series}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_culprit_that_was_found_just_before_a_crash_gets_no_further_series() {
+async fn a_job_that_has_used_up_its_share_just_before_a_crash_gets_no_further_series() {
     let mut ingester = PressedIngester::start().await;
     ingester.sender.jobs = 1;
     ingester.sender.grow(u32::MAX).await;
-    let when_found = ingester.sender.stored_series;
-    assert!(when_found < CAPACITY * 95 / 100, "the job is no culprit: {when_found}");
-    assert_eq!(ingester.series_after_crash_loop().await, when_found);
+    let when_refused = ingester.sender.stored_series;
+    assert!(when_refused < CAPACITY * 95 / 100, "the job has got more than its share: {when_refused}");
+    assert_eq!(ingester.series_after_crash_loop().await, when_refused);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_move_just_before_a_crash_loop_opens_the_reserve_only_once() {
+async fn the_copies_of_a_move_just_before_a_crash_loop_open_the_reserve_only_once() {
     let ingester = PressedIngester::start().await;
     ingester.sender.move_a_target().await;
     let series = ingester.series_after_crash_loop().await;

@@ -115,6 +115,24 @@ impl Bench {
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn sites_that_start_together_are_not_refused_while_there_is_room() {
+    for (sites, series_of_each) in [(1, 8_000), (3, 2_500), (8, 1_000)] {
+        let bench = Bench::start().await;
+        let start = async |site: u32| {
+            let mut reasons = BTreeSet::new();
+            for first in (0..series_of_each).step_by(500) {
+                let users = first..first + 500;
+                reasons.extend(bench.push(&format!("site-{site}"), "orders", users, Value::Float(1.0)).await);
+            }
+            reasons
+        };
+        let reasons = join_all((0..sites).map(start)).await;
+        assert!(reasons.iter().all(BTreeSet::is_empty), "{sites} sites: {reasons:?}");
+        bench.stop().await;
+    }
+}
+
 fn histogram(buckets: u32, count_of_each: u32) -> Value {
     Value::Histogram(Arc::new(Histogram {
         count: (buckets * count_of_each).into(),
@@ -133,8 +151,7 @@ async fn an_exploding_histogram_stays_within_the_limit_and_leaves_the_reserve_to
         bench.clock.sleep(Duration::from_secs(1)).await;
     }
     assert!(!reasons.is_empty() && reasons.iter().all(|it| it.contains("the metric latency")), "{reasons:?}");
-    // A new pod is small beside the limit. A push of a few percent of the limit would count as growth itself.
-    assert_eq!(bench.push("us", "orders", 0..50, Value::Float(1.0)).await, BTreeSet::new());
+    assert_eq!(bench.push("us", "orders", 0..200, Value::Float(1.0)).await, BTreeSet::new());
     // The heads are measured every five seconds.
     bench.clock.sleep(Duration::from_secs(10)).await;
     let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
@@ -155,13 +172,10 @@ async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
     bench.change(LifecycleChange::Begin(vec![2])).await;
     // The series of all shards end, so that all shards drop early, and the deletions can be completed.
     let series_of_each = CAPACITY * 42 / 100;
-    // A leader admits only its part of the free memory at once.
-    for first in (0..series_of_each).step_by(50) {
-        for site in ["eu", "old"] {
-            assert_eq!(bench.push(site, "logins", first..first + 50, Value::Float(1.0)).await, BTreeSet::new());
-        }
-        bench.clock.sleep(Duration::from_secs(1)).await;
+    for site in ["eu", "old"] {
+        assert_eq!(bench.push(site, "logins", 0..series_of_each, Value::Float(1.0)).await, BTreeSet::new());
     }
+    bench.clock.sleep(Duration::from_secs(1)).await;
     for site in ["eu", "old"] {
         bench.push(site, "logins", 0..series_of_each, Value::Float(STALE_NAN)).await;
     }

@@ -25,7 +25,7 @@ pub trait SitesBackend {
 pub struct SiteReports {
     /// The named rings, and the pushing sites that are late or have stopped.
     pub senders: Vec<SiteSender>,
-    /// The series that ingesters have refused for lack of memory during the last five minutes, whether scraped, pushed or recorded.
+    /// The series that ingesters are refusing for lack of memory, whether scraped, pushed or recorded.
     pub refused_by_ingesters: Vec<SiteRefusal>,
     /// The series on the last pages of each ring's targets that shards have refused for any reason. Ingesters may report the same
     /// series.

@@ -40,7 +40,7 @@ fn change(state: &mut ClusterState, id: u32, change: impl FnOnce(&mut Shard)) {
 
 /// The new replicas of all shards that change.
 fn wanted(state: &ClusterState) -> BTreeMap<u32, Vec<u64>> {
-    changes(state, &BTreeMap::new(), Trend::Steady, 100)
+    changes(state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 100)
         .iter()
         .map(|(id, shard)| (id.0, ids(&shard.wanted())))
         .collect()
@@ -102,8 +102,8 @@ fn a_new_node_gets_replicas() {
     assert!(changed.values().all(|nodes| !(nodes.contains(&4) && nodes.contains(&1))), "zones are kept: {changed:?}");
 
     // With room for one move, there is one; with none, none.
-    assert_eq!(changes(&state, &BTreeMap::new(), Trend::Steady, 1).len(), 1);
-    assert!(changes(&state, &BTreeMap::new(), Trend::Steady, 0).is_empty());
+    assert_eq!(changes(&state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 1).len(), 1);
+    assert!(changes(&state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 0).is_empty());
     // A move under way continues and counts for its target.
     change(&mut state, 1, |shard| {
         shard.joining = vec![NodeId(4)];
@@ -118,8 +118,17 @@ fn no_replica_moves_for_a_load_that_is_still_arriving() {
     let even: [&[u64]; 4] = [&[1, 2, 3], &[2, 1, 4], &[3, 1, 4], &[4, 2, 3]];
     let state = state(&[("", Up); 4], &even.repeat(2));
     let series = [(ShardId(1), 3000)].into();
-    let moves = |trend| !changes(&state, &series, trend, 4).values().all(Shard::is_stable);
+    let moves = |trend| !changes(&state, &series, &BTreeMap::new(), trend, 4).values().all(Shard::is_stable);
     assert_eq!([Trend::Growing, Trend::Steady].map(moves), [false, true]);
+}
+
+#[test]
+fn a_replica_moves_only_to_a_node_where_it_fits() {
+    let state = state(&[("", Up); 5], &[&[1_u64, 2, 3][..]; 4]);
+    let series = (1..=4).map(|id| (ShardId(id), 1000)).collect();
+    let free_series = [(NodeId(4), 999), (NodeId(5), 1500)].into();
+    let moved = changes(&state, &series, &free_series, Trend::Steady, 4);
+    assert_eq!(Vec::from_iter(moved.values().flat_map(|shard| ids(&shard.joining))), [5]);
 }
 
 #[test]
@@ -127,7 +136,7 @@ fn a_shard_with_many_series_weighs_more() {
     let zones = [("", Up), ("", Up), ("", Up), ("", Up)];
     let state = state(&zones, &[&[1, 2, 3], &[1, 2, 4], &[1, 3, 4], &[1, 2, 3]]);
     let series = [(ShardId(1), 1000), (ShardId(4), 1000)].into();
-    let moved = changes(&state, &series, Trend::Steady, 1);
+    let moved = changes(&state, &series, &BTreeMap::new(), Trend::Steady, 1);
     let (id, shard) = moved.first_key_value().unwrap();
     assert!([1, 4].contains(&id.0) && shard.joining == [NodeId(4)], "{moved:?}");
 }
@@ -159,13 +168,13 @@ fn a_reversed_move_keeps_track_of_all_nodes() {
         shard.joining = vec![NodeId(4)];
         shard.leaving = vec![NodeId(3)];
     });
-    let turned = changes(&state, &BTreeMap::new(), Trend::Steady, 100).remove(&ShardId(1)).unwrap();
+    let turned = changes(&state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 100).remove(&ShardId(1)).unwrap();
     // Node 4 may have a vote already, and node 3 may have lost its own.
     assert_eq!((ids(&turned.replicas), ids(&turned.leaving)), (vec![1, 2, 3, 4], vec![4]));
     assert_eq!((ids(&turned.joining), ids(&turned.wanted())), (vec![3], vec![1, 2, 3]));
     change(&mut state, 1, |shard| *shard = turned.clone());
     assert_eq!(
-        changes(&state, &BTreeMap::new(), Trend::Steady, 100).get(&ShardId(1)),
+        changes(&state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 100).get(&ShardId(1)),
         None,
         "the move continues until the leader has completed it"
     );
@@ -275,7 +284,7 @@ fn a_replica_that_is_rebuilt_keeps_its_place() {
     let mut nodes = BTreeMap::clone(&state.nodes);
     nodes.entry(NodeId(2)).and_modify(|node| node.state = Gone);
     state.nodes = Arc::new(nodes);
-    let turned = changes(&state, &BTreeMap::new(), Trend::Steady, 100).remove(&ShardId(1)).unwrap();
+    let turned = changes(&state, &BTreeMap::new(), &BTreeMap::new(), Trend::Steady, 100).remove(&ShardId(1)).unwrap();
     assert_eq!((ids(&turned.joining), ids(&turned.rebuilding)), (vec![4], vec![]));
 }
 
@@ -310,7 +319,7 @@ fn a_shard_is_recovered_only_if_its_majority_is_gone() {
 /// Completes all moves, repeatedly, until nothing changes.
 fn settle(state: &mut ClusterState, series: &BTreeMap<ShardId, u64>) -> usize {
     for round in 0..1000 {
-        let changed = changes(state, series, Trend::Steady, 4);
+        let changed = changes(state, series, &BTreeMap::new(), Trend::Steady, 4);
         if changed.is_empty() {
             return round;
         }
@@ -360,6 +369,6 @@ proptest! {
             prop_assert!(shard.replicas.iter().all(|node| up.contains(node)));
             prop_assert_eq!(plan.zones(&shard.replicas).len(), all_zones.min(REPLICATION as usize));
         }
-        prop_assert!(plan.best_move(Trend::Steady).is_none());
+        prop_assert!(plan.best_move(Trend::Steady, |_, _| true).is_none());
     }
 }

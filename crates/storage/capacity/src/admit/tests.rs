@@ -51,7 +51,8 @@ impl Node {
 
     fn decide(&mut self, wanted: &[Wanted]) -> Vec<Result<(), Refusal>> {
         let Self { own_growth, others_growth, replaced, variety, .. } = &*self;
-        let decision = admit(Heads { fill: self.fill(), own_growth, others_growth, replaced, variety: *variety }, wanted);
+        let decision =
+            admit(Heads { fill: self.fill(), own_growth, others_growth, replaced, variety: *variety }, wanted);
         self.series += decision.verdicts.iter().flatten().count() as u64;
         self.own_growth.extend(decision.growth.iter());
         self.own_growth.bound();

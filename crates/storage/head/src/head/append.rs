@@ -38,7 +38,6 @@ impl Head {
         }
         let rules = self.time_rules(tenant, row.feature_level);
         let mut answer = self.with_tenant(tenant, |head, closed| scrape::append_scrape(head, row, &rules, closed));
-        self.split_off_series += u64::from(answer.split_off_series);
         if answer.outcome == Outcome::Stored && !row.exemplars.is_empty() {
             let head = self.tenants.get(tenant).cloned().unwrap_or_default();
             let sent = row.exemplars.iter().map(|(slot, sent)| (*slot, sent));

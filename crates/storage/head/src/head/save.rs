@@ -133,8 +133,6 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
         cuts.insert(cut.cut, Arc::new(CutGranules { end_ms: cut.end_ms, tenants }));
     }
     let limits = saved.limits.ok_or_else(|| damaged("it has no limits"))?;
-    let targets = tenants.values().flat_map(|tenant| tenant.store.targets.iter().flatten());
-    let split_off_series = targets.map(|target| u64::from(target.split_off)).sum();
     Ok(Head {
         limits: HeadLimits {
             window_ms: limits.block_window_ms,
@@ -157,7 +155,6 @@ fn from_proto(saved: head::Head, segments: Vec<Arc<Segment>>, mut granules: Numb
         exemplars: exemplars_from_proto(saved.exemplars.unwrap_or_default())?,
         fences,
         removed_series: 0,
-        split_off_series,
         charges_version: 0,
         position: Default::default(),
     })

@@ -1,6 +1,6 @@
 //! What the leader of a shard reads from a view to decide on limits, early drops and the places of sites.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use model::{SeriesHash, TargetId, TenantId};
 use record::{PushedBatch, ScrapeRow, StartUse};
@@ -13,7 +13,7 @@ use crate::encoding::error::SegmentError;
 use crate::select::census::{
     Census, Departed, IsOwn, Moves, active_series, continued_series, counted_series, departed_series,
 };
-use crate::select::ended::{Endings, SampledSeries, ended_series, sample_series, target_label_names};
+use crate::select::ended::{Endings, SampledSeries, ended_series, sample_series};
 use crate::select::sites::{largest_pushed_targets, series_by_site, series_by_site_name};
 
 impl HeadView {
@@ -71,8 +71,7 @@ impl HeadView {
         new_pushed_series(self.0.tenants.get(tenant).map(|head| &head.store), pushed, start_use)
     }
 
-    /// Visits about one in `stride` series of a tenant. As long as a series stays in the head, each call with the same stride makes
-    /// the same choice for it, so that the difference between two calls has only real changes.
+    /// Visits about one in `stride` series of a tenant.
     pub fn sample_series(
         &self,
         tenant: &TenantId,
@@ -92,10 +91,21 @@ impl HeadView {
         ended_series(head, endings)
     }
 
-    /// The names of the labels that identify the targets of a tenant, as far as some of its `up` series show them.
-    pub fn target_label_names(&self, tenant: &TenantId) -> BTreeSet<String> {
-        let Some(head) = self.0.tenants.get(tenant) else { return BTreeSet::new() };
-        target_label_names(head)
+    /// The lowest id among the series of a tenant that have a label pair; `None` if there are none. Ids are given in ascending order
+    /// unless series have been dropped, so a pair with a higher id has usually appeared later.
+    pub fn first_series_with(&self, tenant: &TenantId, name: &str, value: &str) -> Option<u32> {
+        let mut first = None;
+        self.0.tenants.get(tenant)?.store.index.series_with(name, value).any(|series| first.replace(series).is_none());
+        first
+    }
+
+    /// The value that all series of a tenant have for a label, which is empty if none has the label; `None` if they differ.
+    pub fn only_value(&self, tenant: &TenantId, label: &str) -> Option<&str> {
+        let store = &self.0.tenants.get(tenant)?.store;
+        match store.postings_of(label).next() {
+            Some((value, series)) => (series.len() == store.index.len()).then_some(value),
+            None => Some(""),
+        }
     }
 
     /// The values of the site's label among the series of a tenant, ascending.

@@ -159,8 +159,6 @@ impl Head {
                 self.tenants.remove(&tenant);
             }
         }
-        let targets = self.tenants.values().flat_map(|head| head.store.targets.iter().flatten());
-        self.split_off_series = targets.map(|target| u64::from(target.split_off)).sum();
         self.granules.retain_segments(|segment| !dropping.drops_all_of(segment));
     }
 }

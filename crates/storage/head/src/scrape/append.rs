@@ -109,9 +109,7 @@ impl Scrape<'_, '_, '_> {
         answer.stored += (sorted.present.len() + sorted.histograms.len()) as u32;
         let mine = self.update_parts(layout);
         let index = &self.store.index;
-        let split_off_before = self.target.split_off;
         self.target.append(time, sorted, &mut self.store.charges, |member| mine.has(member, index));
-        answer.split_off_series = self.target.split_off - split_off_before;
         self.store.newest = self.store.newest.max(Some(time));
         let timed = self.store_timed(timed, answer);
         self.end_timed(timed, |member, index| mine.has(member, index));

@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use model::Labels;
 use record::{LayoutChange, LayoutDefinition, Outcome, RecordResult};
@@ -12,10 +13,11 @@ use crate::encoding::bits::Bits;
 use crate::store::layout::{Families, Layout, Reference};
 use crate::store::members::NONE;
 
-/// The pause before a layout with refused series is requested again: this long, or this many intervals if that is longer. So a
+/// The pause before a layout with refused series is requested again: a minute, or four intervals if that is longer. So a
 /// target whose series are refused costs little.
-const REQUEST_AGAIN_MS: i64 = 60_000;
-const REQUEST_AGAIN_INTERVALS: i64 = 4;
+pub fn request_again_after(interval: Duration) -> Duration {
+    interval.saturating_mul(4).max(Duration::from_secs(60))
+}
 
 impl Scrape<'_, '_, '_> {
     /// The layout of the row: a stored one, or the one that the record defines.
@@ -96,7 +98,8 @@ impl Scrape<'_, '_, '_> {
             return false;
         }
         let Some(refused_ms) = layout.refused_tick else { return true };
-        let pause_ms = REQUEST_AGAIN_MS.max(row.interval_ms.saturating_mul(REQUEST_AGAIN_INTERVALS));
+        let pause = request_again_after(Duration::from_millis(row.interval_ms.max(0).unsigned_abs()));
+        let pause_ms = i64::try_from(pause.as_millis()).unwrap_or(i64::MAX);
         let has_memory = row.limits.room_since_ms > 0 && (refused_ms..row.tick_ms).contains(&row.limits.room_since_ms);
         let has_quota = !self.legacy.retries_slowly && self.quota.has_found_room(refused_ms..row.tick_ms);
         row.tick_ms >= refused_ms.saturating_add(pause_ms) || has_memory || has_quota

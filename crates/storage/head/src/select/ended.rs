@@ -1,9 +1,10 @@
 //! Finds the series that have ended, whose memory an early drop can free.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use index::{Postings, RoaringBitmap};
+use index::RoaringBitmap;
 use model::{METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
+use record::REPORT_SERIES;
 use ring::{Item, SiteLabel};
 use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
@@ -19,8 +20,6 @@ use crate::tenant::TenantHead;
 
 /// A target without a row for this many intervals is silent.
 const SILENT_INTERVALS: i64 = 3;
-/// How many jobs, how many sites and how many `up` series of a tenant are looked at one by one.
-const FEW: usize = 64;
 
 /// What the leader of a shard knows about the ends of a tenant's series, beside their staleness markers.
 pub struct Endings<'a> {
@@ -45,6 +44,8 @@ pub struct SampledSeries<'a> {
     pub metric: &'a str,
     /// Whether the series has ended.
     pub has_ended: bool,
+    /// Whether the series has ended because the scrapes of its target fail, so that it is likely to return.
+    pub may_return: bool,
     /// The charges of the series that this one stands for, in units.
     pub units: u64,
 }
@@ -59,7 +60,7 @@ enum Life {
     Over,
 }
 
-/// Visits about one in `stride` series, and one series of each small job and site.
+/// Visits about one in `stride` series.
 pub(crate) fn sample_series(
     head: &TenantHead,
     tenant: &TenantId,
@@ -72,35 +73,36 @@ pub(crate) fn sample_series(
     // A fixed position in each block would always hit the same metric of targets with equal pages.
     let pick =
         |first: u32| first.saturating_add((xxh3_64_with_seed(&first.to_le_bytes(), seed) % u64::from(stride)) as u32);
-    let picked = (0..head.store.places.len()).step_by(stride as usize).map(|first| (pick(first), stride));
-    // Small jobs and sites must be seen, too: they are the ones that a reserve protects.
-    let small_labels: &[&str] = if stride > 1 { &["job", site_label.as_str()] } else { &[] };
-    let small = small_labels.iter().flat_map(|label| one_of_each_value(&head.store, label));
     let mut judge = Judge::new(head, endings);
-    for (series, count) in picked.chain(small.map(|series| (series, 1))) {
+    let mut down_targets = BTreeMap::<u32, bool>::new();
+    for series in (0..head.store.places.len()).step_by(stride as usize).map(pick) {
         let Some(life) = judge.life(series) else { continue };
+        let has_ended = life != Life::Alive;
+        let may_return = match head.store.places.get(series) {
+            Some(Place::Member { target, .. }) if has_ended => {
+                *down_targets.entry(target).or_insert_with(|| is_down(&head.store, target))
+            }
+            _ => false,
+        };
         let value = |name| head.store.label_value(series, name).unwrap_or_default();
         let (site, job, metric) = (value(site_label.as_str()), value("job"), value(METRIC_NAME));
-        let units = u64::from(count) * u64::from(head.store.charges.of(series).units());
-        visit(SampledSeries { site, job, metric, has_ended: life != Life::Alive, units });
+        let units = u64::from(stride) * u64::from(head.store.charges.of(series).units());
+        visit(SampledSeries { site, job, metric, has_ended, may_return, units });
     }
+}
+
+/// Whether the newest row of the target at a place has only report series such as `up`.
+fn is_down(store: &SeriesStore, at: u32) -> bool {
+    let Some(target) = store.targets[at as usize].as_ref() else { return false };
+    let mut alive = (0u32..).zip(&target.members.series).filter(|(member, _)| target.is_alive(*member)).peekable();
+    let is_report = |series| store.label_value(series, METRIC_NAME).is_some_and(|name| REPORT_SERIES.contains(&name));
+    alive.peek().is_some() && alive.all(|(_, series)| is_report(*series))
 }
 
 /// The ids of the series that only an early drop can remove, encoded as gaps.
 pub(crate) fn ended_series(head: &TenantHead, endings: &Endings<'_>) -> Vec<u32> {
     let mut judge = Judge::new(head, endings);
     to_gaps(&(0..head.store.places.len()).filter(|series| judge.life(*series) == Some(Life::Over)).collect())
-}
-
-/// The label names of some `up` series, which identify targets.
-pub(crate) fn target_label_names(head: &TenantHead) -> BTreeSet<String> {
-    let all = head.store.index.series_with(METRIC_NAME, "up").to_set();
-    let mut pairs = Vec::new();
-    all.iter()
-        .step_by((all.len() as usize).div_ceil(FEW).max(1))
-        .for_each(|series| head.store.add_pairs(series, &mut pairs));
-    let names = pairs.into_iter().map(|id| &*head.store.index.pair(id).name);
-    names.filter(|name| *name != METRIC_NAME).map(str::to_owned).collect()
 }
 
 /// Tells which series of one tenant have ended.
@@ -183,14 +185,4 @@ impl<'a> Judge<'a> {
         let members = || layout.slots.iter().filter(|member| **member != NONE).map(|member| *member as usize).collect();
         !self.last_layout.get_or_insert_with(|| (at, members())).1.contains(member as usize)
     }
-}
-
-/// One series for each of the first few values of a label.
-fn one_of_each_value(store: &SeriesStore, label: &str) -> Vec<u32> {
-    let first = |(_, postings): (&str, &Postings)| {
-        let mut first = None;
-        postings.any(|series| first.replace(series).is_none());
-        first
-    };
-    store.postings_of(label).filter_map(first).take(FEW).collect()
 }

@@ -1,7 +1,6 @@
 //! Estimates the charges of loaded series, which a snapshot does not have.
 
 use std::collections::HashSet;
-use std::sync::Arc;
 
 use index::{Index, PairId};
 
@@ -11,7 +10,7 @@ use crate::store::charges::{Charges, shape_of_labels};
 use crate::store::members::NONE;
 use crate::store::series_store::SeriesStore;
 
-/// Charges all series of a tenant that was just loaded, and counts the charges of those that a split has left behind.
+/// Charges all series of a tenant that was just loaded.
 ///
 /// A scraped histogram without an open sample is charged as an ordinary series until its next scrape.
 pub(super) fn restore_charges(store: &mut SeriesStore) {
@@ -26,15 +25,6 @@ pub(super) fn restore_charges(store: &mut SeriesStore) {
                 charges.note_sample(series, histogram_shape(histogram));
             }
         }
-    }
-    for at in 0..store.targets.len() {
-        let Some(target) = store.targets.get_mut(at).and_then(Option::as_mut).filter(|it| it.parts > 1) else {
-            continue;
-        };
-        let members = (0..).zip(&target.members.series).filter(|(_, series)| **series != NONE);
-        let split_off = members.filter(|(member, _)| target.is_of_other_part(*member, &store.index));
-        let units = split_off.map(|(_, series)| charges.of(*series).units()).fold(0, u32::saturating_add);
-        Arc::make_mut(target).split_off = units;
     }
     store.charges = charges;
 }

@@ -82,7 +82,6 @@ pub(super) fn from_proto(saved: head::Target, loaded: &Loaded<'_>) -> Result<Tar
     let encoded: usize = frames.iter().chain(&late).map(|frame| frame.bytes.len()).sum();
     let layouts = saved.layouts.into_iter().map(|layout| layout_from_proto(layout, count, loaded));
     Ok(Target {
-        split_off: 0,
         split_off_before_move: hashes_from_proto(&saved.split_off_hashes),
         owner_epoch: saved.owner_epoch,
         site: saved.site.map(ring::SiteId),

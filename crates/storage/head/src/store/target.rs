@@ -43,9 +43,6 @@ pub(crate) struct Target {
     pub(crate) parts_since: Option<i64>,
     /// The newest tick at which the sender did not know yet that all other parts had begun.
     pub(crate) parts_awaited: Option<i64>,
-    /// About how many units are charged for the members that have gone to other parts at a split, and are still here. A load counts them
-    /// again, so replicas may differ, and only leaders may act on the number.
-    pub(crate) split_off: u32,
     /// The series that went to other parts just before this part moved here. Their members have stayed in the former shard, but the
     /// other parts now ask this shard which series they continue.
     pub(crate) split_off_before_move: Option<Arc<[SeriesHash]>>,
@@ -113,7 +110,6 @@ impl Target {
             site: None,
             parts_since: None,
             parts_awaited: None,
-            split_off: 0,
             split_off_before_move: None,
             owner_epoch: 0,
             interval_ms: 0,
@@ -283,16 +279,10 @@ impl Target {
             charges.note_sample(self.members.series[*member as usize], histogram_shape(histogram));
         }
         let mut stale = Bits::default();
-        let mut split_off = Vec::new();
         for column in self.alive.without(&present).iter() {
             let member = self.columns[column];
-            if now.contains(&member) {
-                continue;
-            }
-            if is_mine(member) {
+            if !now.contains(&member) && is_mine(member) {
                 stale.insert(column);
-            } else {
-                split_off.push(member);
             }
         }
         let is_float = |member: u32| {
@@ -302,13 +292,7 @@ impl Target {
         for member in self.alive_histograms.difference(&now).copied().filter(|member| !is_float(*member)) {
             if is_mine(member) {
                 histograms.push((member, Arc::new(Histogram::stale())));
-            } else {
-                split_off.push(member);
             }
-        }
-        if !self.ended {
-            let units = split_off.into_iter().map(|member| charges.of(self.members.series[member as usize]).units());
-            self.split_off = units.fold(self.split_off, u32::saturating_add);
         }
         histograms.sort_unstable_by_key(|(member, _)| *member);
         let states = if is_whole && stale.is_empty() {

@@ -17,7 +17,7 @@ use tokio::sync::Semaphore;
 use transport::RpcError;
 
 use crate::memory::budget::MemoryBudget;
-use crate::memory::growth::Reports;
+use crate::memory::report::Reports;
 use crate::metrics::Metrics;
 use crate::quotas::Quotas;
 use crate::replica::Replica;

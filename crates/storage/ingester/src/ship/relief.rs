@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use capacity::SERIES_BYTES;
+use capacity::{Fill, Line};
 use cluster_state::ClusterState;
 use head::HeadView;
 use model::{ShardId, Timestamp};
@@ -14,13 +14,11 @@ use proto::entry::{Cut, EarlyDrop, EndedSeries, Shipped};
 use stdx::{Instant, event};
 
 use super::env::{CATALOG_LIMIT, ShipEnv, ShipError, propose};
-use crate::memory::budget::{Line, Resource, Room};
-use crate::memory::growth::{ShardCount, TenantEndings};
+use crate::memory::budget::Resource;
+use crate::memory::survey::{AFTERMATH, ShardSize, TenantEndings};
 use crate::placement::nodes_of;
 use crate::replica::Replica;
 
-/// A shard goes on freeing memory for this time after the pressure has ended, because the series of a rollback end one by one.
-const AFTERMATH: Duration = Duration::from_secs(120);
 /// How many early cuts may follow each other, and the least time between them.
 const BURST: u32 = 5;
 const PAUSE: Duration = Duration::from_secs(30);
@@ -42,13 +40,15 @@ enum Step {
 /// What the leader of a shard knows when it chooses a step.
 #[derive(Clone, Copy)]
 struct Situation {
-    room: Room,
+    /// The fullest node among the replicas of the shard.
+    fill: Fill,
     /// Whether the process is short of memory, whatever its heads need.
     is_process_full: bool,
-    count: ShardCount,
+    size: ShardSize,
+    surveyed_at: Instant,
     /// The number of shards on the node.
     shards: u64,
-    /// Whether a culprit still offers series.
+    /// Whether a scope was lately refused because it has used up its share.
     is_exploding: bool,
     /// The end of the oldest shipped window that the head still has.
     oldest_window_end: Option<Timestamp>,
@@ -60,7 +60,7 @@ struct Situation {
 #[derive(Debug, Default)]
 pub(super) struct Relief {
     last_pressure: Option<Instant>,
-    /// When the shard has last dropped samples early. Only a later census shows what is left.
+    /// When the shard has last dropped samples early. Only a later survey shows what is left.
     last_drop: Option<Instant>,
     last_cut: Option<Instant>,
     /// When the shard may make a whole burst of early cuts again.
@@ -71,8 +71,8 @@ pub(super) struct Relief {
 
 impl Relief {
     fn next_step(&mut self, situation: Situation) -> Option<Step> {
-        let Situation { room, count, now, .. } = situation;
-        let is_pressed = room.fill.free_bytes(Line::Pressure) == 0 || situation.is_process_full;
+        let Situation { fill, size, now, .. } = situation;
+        let is_pressed = fill.free_bytes(Line::Pressure) == 0 || situation.is_process_full;
         if is_pressed {
             self.last_pressure = Some(now);
         }
@@ -84,25 +84,25 @@ impl Relief {
             return Some(Step::Drop(end));
         }
         // The ended series of a tiny shard make no difference to the node.
-        let is_notable = 100 * count.ended * situation.shards * room.series_bytes >= room.fill.limit_bytes;
-        if !is_notable || self.last_drop.is_some_and(|last| count.counted_at <= last) {
+        let is_notable = 100 * size.ended_bytes * situation.shards >= fill.limit_bytes;
+        if !is_notable || self.last_drop.is_some_and(|last| situation.surveyed_at <= last) {
             return None;
         }
         if let Some(end) = situation.oldest_window_end {
             return is_pressed.then_some(Step::Drop(end));
         }
-        // Before senders that did not grow are refused, even a little memory is worth a block. A culprit keeps the heads at the
-        // beginning of the reserve all the time.
-        let is_urgent = room.fill.has_reached(if situation.is_exploding { Line::HalfReserve } else { Line::Reserve });
+        // Before senders that did not grow are refused, even a little memory is worth a block. An explosion keeps the heads in
+        // their reserve all the time.
+        let is_urgent = fill.has_reached(if situation.is_exploding { Line::Urgent } else { Line::Reserve });
         let least_percent = if is_urgent { 1 } else { 10 };
-        (100 * count.ended >= least_percent * count.series && self.may_cut(situation)).then_some(Step::Cut)
+        (100 * size.ended_bytes >= least_percent * size.all_bytes && self.may_cut(situation)).then_some(Step::Cut)
     }
 
     fn may_cut(&self, situation: Situation) -> bool {
-        let Situation { room, now, window, .. } = situation;
-        // A culprit takes the freed memory again at once. So one cut of a burst is kept for the time after its rollback, and
+        let Situation { fill, now, window, .. } = situation;
+        // An explosion takes the freed memory again at once. So one cut of a burst is kept for the time after its rollback, and
         // another for the case that the other senders use up the reserve before.
-        let kept = if situation.is_exploding { 2 - u32::from(room.fill.has_reached(Line::Limit)) } else { 0 };
+        let kept = if situation.is_exploding { 2 - u32::from(fill.has_reached(Line::Limit)) } else { 0 };
         let is_rested = self.rested_at.is_none_or(|at| at <= now + window / CUTS_PER_WINDOW * (BURST - 1 - kept));
         is_rested && self.last_cut.is_none_or(|last| now >= last + PAUSE)
     }
@@ -123,17 +123,23 @@ impl Relief {
     /// Takes the next step that frees memory, if one is due.
     pub(super) async fn step(&mut self, env: &ShipEnv, replica: &Replica) -> Result<(), ShipError> {
         let state = env.client.state();
-        let Some((count, shards)) = env.reports.shard_count(replica.shard) else { return Ok(()) };
+        let Some(survey) = env.reports.survey() else { return Ok(()) };
+        let Some(mut size) = survey.shards.get(&replica.shard).copied() else { return Ok(()) };
+        // A job whose scrapes fail for a minute needs its memory again afterwards, so that memory is not freed for an explosion.
+        if env.reports.has_culprit() {
+            size.ended_bytes -= size.returning_bytes;
+        }
         let view = HeadView::clone(&replica.group.view().await.1);
         if view.unshipped_cuts().next().is_some() {
             return Ok(());
         }
         let (now, window) = (env.clock.now(), Duration::from_millis(view.limits().window_ms.unsigned_abs()));
         let situation = Situation {
-            room: env.budget.room(&nodes_of(&state, replica.shard)),
+            fill: env.budget.fullest(&nodes_of(&state, replica.shard), 0),
             is_process_full: env.budget.lacks(Resource::Memory),
-            count,
-            shards,
+            size,
+            surveyed_at: survey.taken_at,
+            shards: survey.shards.len() as u64,
             is_exploding: env.reports.is_exploding(now),
             oldest_window_end: oldest_window_end(&view),
             window,
@@ -150,7 +156,7 @@ impl Relief {
                 self.note_cut(end, window, now);
                 env.metrics.cuts.inc();
                 env.metrics.early_cuts.inc();
-                tracing::info!(name: event::LIMIT, shard = %replica.shard, ended_bytes = count.ended * SERIES_BYTES, "a shard is cut early to free the memory of ended series");
+                tracing::info!(name: event::LIMIT, shard = %replica.shard, ended_bytes = size.ended_bytes, "a shard is cut early to free the memory of ended series");
             }
             Some(Step::Drop(before)) => {
                 drop_early(env, replica, view, before).await?;

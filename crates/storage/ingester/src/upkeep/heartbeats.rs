@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bucket::BucketProbe;
+use capacity::Fill;
 use cluster_state::Client;
 use consensus::{Group, GroupStatus, RaftRole};
 use futures::future::join_all;
@@ -21,8 +22,7 @@ use transport::ErrorKind;
 
 use super::bucket_status::BucketStatus;
 use crate::memory::HeadMemory;
-use crate::memory::budget::Fill;
-use crate::placement::{most_shards_of_a_node, shards_of_other_nodes};
+use crate::placement::neighbours_of;
 use crate::replica::{Replica, report};
 use crate::replicas::Replicas;
 use crate::time::ClusterTime;
@@ -74,21 +74,17 @@ impl Heartbeats {
     }
 
     async fn send(&self, replicas: &Replicas, measured_bytes: &AtomicU64) -> String {
-        let HeadMemory { budget, reports: growth, .. } = replicas.memory();
+        let HeadMemory { budget, reports: findings, .. } = replicas.memory();
         let started_at = replicas.clock().now();
         loop {
             if replicas.are_loaded() || replicas.clock().now() > started_at + LOADING_LIMIT {
-                budget.forget_former_heads();
+                budget.end_loading();
             }
             budget.check_relief();
             let Fill { needed_bytes, limit_bytes } = budget.own_fill();
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
-            budget.set_shards(
-                all.len().max(most_shards_of_a_node(&self.client.state())),
-                all.iter().filter(|replica| replica.leads()).count(),
-            );
-            budget.set_shards_of_others(shards_of_other_nodes(&self.client.state(), self.own));
+            budget.set_neighbours(neighbours_of(&self.client.state(), self.own), all.len());
             let site_label = self.client.state().site_label();
             let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);
@@ -120,16 +116,13 @@ impl Heartbeats {
                     node_id: self.own.0,
                     needed_bytes,
                     limit_bytes,
-                    copied_bytes: budget.copied_bytes(),
-                    ..growth.pressure()
+                    refused: findings.refused(),
+                    growth: Vec::new(),
                 }),
             };
             let asked = replicas.clock().now();
             match self.client.heartbeat(request, HEARTBEAT_LIMIT).await {
-                Ok(reply) => {
-                    self.time.observe(asked, reply.wall_ms);
-                    budget.set_neighbours(reply.neighbours);
-                }
+                Ok(reply) => self.time.observe(asked, reply.wall_ms),
                 Err(error) if error.kind == ErrorKind::Rejected => return error.message,
                 Err(error) => tracing::debug!(%error, "heartbeat failed"),
             }

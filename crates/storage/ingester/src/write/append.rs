@@ -1,6 +1,6 @@
 //! Answers the append requests of one stream.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use futures::StreamExt;
@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 use tonic::{Extensions, Status, Streaming};
 use transport::{ErrorKind, Forbidden, RpcError};
 
-use super::admission::{self, Admitted};
+use super::admission::{Admission, Admitted};
 use super::edge_gate::{EdgeGate, GateState};
 use super::references;
 use crate::replica::Replica;
@@ -169,23 +169,28 @@ async fn append_records(
     }
     // The records are removed from the back, so that the remaining positions stay valid.
     unproposed.keys().rev().for_each(|at| drop(records.remove(*at)));
-    let bytes = records.iter().map(Message::encoded_len).sum();
     // A replica that does not lead must not count the series as growth.
     if !records.is_empty() && !replica.leads() {
         return Outcome::NotLeader(replica.group.status().leader);
     }
-    let Admitted { records, reservations, awaiting_parents } = admission::admit(replicas, replica, records).await;
-    let mut outcome = match records.is_empty() {
-        true => Outcome::Answered(Vec::new()),
-        false => replica.batcher.append(records, map_epoch, bytes).await,
-    };
-    if let Outcome::Answered(answers) = &mut outcome {
-        // Only the answers tell how many series were really new. After any other outcome, dropping the reservations frees them.
-        reservations.applied(answers);
-        awaiting_parents.into_iter().for_each(|at| answers.insert(at, moved.clone()));
-        unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
+    let (mut admission, mut offered) = (Admission::new(replicas, replica), VecDeque::from(records));
+    let mut answers = Vec::new();
+    while !offered.is_empty() {
+        let Admitted { records, reservations, awaiting_parents } = admission.admit_front(&mut offered).await;
+        let (first, bytes) = (answers.len(), records.iter().map(Message::encoded_len).sum());
+        if !records.is_empty() {
+            match replica.batcher.append(records, map_epoch, bytes).await {
+                Outcome::Answered(next) => answers.extend(next),
+                failure if answers.is_empty() => return failure,
+                // Any other outcome would tell the sender that none of its records was stored.
+                _ => return Outcome::Unknown,
+            }
+        }
+        drop(reservations);
+        awaiting_parents.into_iter().for_each(|at| answers.insert(first + at, moved.clone()));
     }
-    outcome
+    unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
+    Outcome::Answered(answers)
 }
 
 /// Why the samples that a gateway relays from edge sites can't be taken now; `None` if they can.

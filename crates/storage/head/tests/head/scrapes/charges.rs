@@ -11,8 +11,8 @@ use record::{LayoutChange, LayoutDefinition, PushOptions, PushedBatch, ScrapeRow
 use crate::scrapes::support::{reloaded, row_of};
 
 const HOUR_MS: i64 = 3_600_000;
-/// The charges of histograms with 10 and with 40 buckets.
-const SMALL_UNITS: u64 = 19;
+/// The charges of histograms with 10 and with 40 buckets. The smaller one is charged for the buckets that it may gain.
+const SMALL_UNITS: u64 = 36;
 const LARGE_UNITS: u64 = 37;
 
 fn labels(number: u32) -> Labels {
@@ -96,19 +96,6 @@ fn a_removed_series_takes_its_charge_with_it() {
         ship(&mut head, 2 * HOUR_MS, 2 * HOUR_MS);
         assert_eq!((head.series_count(), head.charged_units()), (1, 1));
     }
-}
-
-#[test]
-fn the_histograms_that_a_split_leaves_behind_count_as_copies() {
-    let mut head = Head::new(HeadLimits::default());
-    scrape(&mut head, 1000, Some(40));
-    let mut part = definition(0..101);
-    part.series.retain(|labels| ring::part_of(labels, 2) == 0);
-    let gone = (1..=100).filter(|number| ring::part_of(&labels(*number), 2) == 1).count() as u64;
-    let row = zeros(part.series.len() as u32);
-    head.append_scrape(&TenantId::default(), &ScrapeRow { parts: 2, ..row_of(2000, part, &row) });
-    let units = gone * LARGE_UNITS + u64::from(ring::part_of(&labels(0), 2));
-    assert_eq!([&head, &reloaded(&head)].map(Head::split_off_series), [units; 2]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use head::{Head, HeadLimits, MemoryUse, SeriesKind};
 use model::{Labels, TenantId};
 use record::{LayoutChange, LayoutDefinition, Outcome, RecordLimits, RecordResult, SINGLE_REFUSALS, ScrapeRow};
 
-use crate::scrapes::support::{reloaded, row_of};
+use crate::scrapes::support::row_of;
 
 /// A page with some series, and `up`.
 fn definition(count: u32) -> LayoutDefinition {
@@ -113,8 +113,5 @@ fn the_series_that_go_to_another_part_are_counted() {
     let (stayed, mut row) = (part.series.len(), Vec::new());
     chunk::row::encode(&vec![1.0; stayed], None, None, &mut row);
     append(&mut head, &ScrapeRow { parts: 2, ..row_of(2000, part, &row) });
-    // The first series has gone, which is charged a second unit for the names of the labels.
-    assert_eq!(head.split_off_series(), 101 - stayed as u64 + 1);
-    assert_eq!(reloaded(&head).split_off_series(), head.split_off_series());
     assert_eq!(head.view().continued_series(&TenantId::default(), model::TargetId(1), 0, 1, 2).len(), 101 - stayed);
 }

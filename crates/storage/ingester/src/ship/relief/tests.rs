@@ -1,7 +1,7 @@
+use capacity::SERIES_BYTES;
 use stdx::Clock;
 
 use super::*;
-use crate::memory::budget::Fill;
 
 const WINDOW: Duration = Duration::from_secs(7200);
 const END: Timestamp = Timestamp(1000);
@@ -10,19 +10,10 @@ const END: Timestamp = Timestamp(1000);
 fn situation(series: u64, ended: u64, now: Instant) -> Situation {
     let fill = Fill { needed_bytes: series * SERIES_BYTES, limit_bytes: 1000 * SERIES_BYTES };
     Situation {
-        room: Room {
-            fill,
-            lasting_fill: fill,
-            estimated_fill: fill,
-            has_expired_report: false,
-            reserved_bytes: 0,
-            excess_bytes: 0,
-            recent_bytes: 0,
-            copies: 1,
-            series_bytes: SERIES_BYTES,
-        },
+        fill,
         is_process_full: false,
-        count: ShardCount { series, ended, counted_at: now },
+        size: ShardSize { all_bytes: fill.needed_bytes, ended_bytes: ended * SERIES_BYTES, returning_bytes: 0 },
+        surveyed_at: now,
         shards: 1,
         is_exploding: false,
         oldest_window_end: None,
@@ -50,7 +41,7 @@ fn cuts(relief: &mut Relief, start: Instant, seconds: std::ops::Range<u64>, is_e
 async fn a_shard_frees_memory_only_under_pressure_and_only_if_series_have_ended() {
     let now = Clock::system().now();
     for (series, ended, step) in
-        [(790, 700, None), (850, 50, None), (850, 90, Some(Step::Cut)), (950, 5, None), (950, 20, Some(Step::Cut))]
+        [(790, 700, None), (820, 50, None), (820, 90, Some(Step::Cut)), (950, 5, None), (950, 20, Some(Step::Cut))]
     {
         assert_eq!(Relief::default().next_step(situation(series, ended, now)), step, "{ended} of {series}");
     }
@@ -64,7 +55,7 @@ async fn shipped_windows_are_dropped_first_and_only_as_many_as_needed() {
     let with_window = |series, now| Situation { oldest_window_end: Some(END), ..situation(series, 300, now) };
     assert_eq!(relief.next_step(with_window(850, now)), Some(Step::Drop(END)));
     relief.note_drop(now);
-    assert_eq!(relief.next_step(with_window(850, now)), None, "no census has seen what is left");
+    assert_eq!(relief.next_step(with_window(850, now)), None, "no survey has seen what is left");
     assert_eq!(relief.next_step(with_window(700, now + PAUSE)), None);
 }
 
