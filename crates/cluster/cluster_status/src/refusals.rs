@@ -98,7 +98,8 @@ impl Explosion<'_> {
         if largest_metric.contains(':') || largest_metric.starts_with("ALERTS") {
             return None;
         }
-        if [site_label.as_str(), "job", "instance", "pod"].contains(&label.as_str()) {
+        // Pushed series may name their target without `instance`.
+        if !self.culprit.varies_within_target || [site_label.as_str(), "job", "pod", "host"].contains(&label.as_str()) {
             return None;
         }
         let job = job.as_deref().unwrap_or_default();
@@ -209,6 +210,7 @@ mod tests {
             metric: Some("logins_total".to_owned()),
             largest_metric: "logins_total".to_owned(),
             label: "user_id".to_owned(),
+            varies_within_target: true,
         }
     }
 
@@ -280,7 +282,8 @@ mod tests {
         for label in [METRIC_NAME, "user_id"] {
             assert_eq!(remedy(Culprit { metric: None, label: label.to_owned(), ..logins() }), None, "{label}");
         }
-        assert_eq!(remedy(Culprit { label: "instance".to_owned(), ..logins() }), None);
+        assert_eq!(remedy(Culprit { label: "host".to_owned(), ..logins() }), None);
+        assert_eq!(remedy(Culprit { varies_within_target: false, ..logins() }), None);
         assert_eq!(remedy(named("user:logins:rate5m", "user:logins:rate5m")), None);
     }
 

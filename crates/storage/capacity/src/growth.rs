@@ -56,6 +56,15 @@ impl Growth {
         self.iter().filter_map(|(scope, bytes)| Some((scope.widened_to(kind)?, bytes))).collect()
     }
 
+    /// For each scope of a kind: the memory of the largest scope that it contains.
+    pub(crate) fn largest_by(&self, kind: Kind) -> Self {
+        let mut largest = BTreeMap::<Scope, u64>::new();
+        for (wider, bytes) in self.iter().filter_map(|(scope, bytes)| Some((scope.widened_to(kind)?, bytes))) {
+            largest.entry(wider).and_modify(|most| *most = bytes.max(*most)).or_insert(bytes);
+        }
+        Self(largest)
+    }
+
     /// Reduces all scopes by the same factor, so that they have at most `most_bytes` together.
     pub(crate) fn scaled_to(&self, most_bytes: u64) -> Self {
         let total_bytes = u128::from(self.total_bytes().max(most_bytes));

@@ -7,6 +7,9 @@ pub struct NameHash(pub u64);
 impl NameHash {
     /// Stands for all names that are new to the heads. So the jobs `backup-4711` and `backup-4712` share one scope.
     pub const NEW: Self = Self(0);
+    /// Stands for the recent names that a shard lacks, and for recent small jobs. The first series of `backup-4711` may have arrived
+    /// just before the others. A new pod of a small job looks the same, so it must not share the scope of [`Self::NEW`].
+    pub const MINOR: Self = Self(1);
 }
 
 /// Some series of a tenant. An absent field matches any value. A *leaf* is a scope that has all fields.

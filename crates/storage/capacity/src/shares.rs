@@ -57,11 +57,14 @@ pub enum Refusal {
 
 /// The growth as it counts against the shares.
 ///
-/// A scope is *large* if it has half of its share. It then answers for its growth alone, and its wider scopes do not. So an exploding
-/// metric takes nothing from the share of its site.
+/// A scope is *large* if it has half of its share. The largest of the large scopes within a wider scope does not count against that
+/// wider scope, and each other one counts with at most its share. So one exploding metric takes nothing from the share of its job, but
+/// twelve of them do not get twelve shares.
 struct Division {
     /// What counts against each scope, of any kind.
     sizes: Growth,
+    /// The large scopes that no other large scope contains, each with at most its share.
+    large: Growth,
     /// The part of the growth that is in no large scope.
     outside_large: Growth,
 }
@@ -69,15 +72,35 @@ struct Division {
 impl Division {
     /// `share_of` gives the share for a multiple in quarters.
     fn new(growth: &Growth, variety: Variety, share_of: impl Fn(u64) -> u64) -> Self {
-        let (mut sizes, mut outside_large) = (Growth::default(), growth.clone());
+        let (mut sizes, mut outside_large, mut large) = (Growth::default(), growth.clone(), Growth::default());
         for (kind, quarters) in variety.multiples() {
-            sizes.extend(outside_large.sums_by(kind).iter());
-            let is_large = |scope: Scope| sizes.of(scope) >= share_of(quarters) / 2;
-            outside_large =
-                outside_large.iter().filter(|(scope, _)| !scope.widened_to(kind).is_some_and(is_large)).collect();
+            let mut sums = outside_large.sums_by(kind);
+            sums.extend(large.sums_by(kind).iter());
+            let counted = sums.without(&large.largest_by(kind));
+            sizes.extend(counted.iter());
+            // A scope that has become large takes the place of all that it contains.
+            let is_large = |scope: Scope| !variety.is_all(kind) && counted.of(scope) > share_of(quarters) / 2;
+            let stays = |(scope, _): &(Scope, u64)| !scope.widened_to(kind).is_some_and(is_large);
+            outside_large = outside_large.iter().filter(stays).collect();
+            let of_kind = sums.iter().filter(|(scope, _)| is_large(*scope));
+            let of_kind = of_kind.map(|(scope, bytes)| (scope, bytes.min(share_of(quarters))));
+            large = large.iter().filter(stays).chain(of_kind).collect();
         }
-        Self { sizes, outside_large }
+        Self { sizes, large, outside_large }
     }
+}
+
+/// What would be free if the large scopes had grown one after the other, each as far as its share allows.
+fn free_in_turns(reserve_bytes: u64, growth: &Growth, variety: Variety) -> u64 {
+    let most_bytes = |free_bytes: u64, quarters: u64| free_bytes.saturating_mul(quarters) / (4 + quarters);
+    let Division { large, outside_large, .. } = Division::new(growth, variety, |it| most_bytes(reserve_bytes, it));
+    let mut free_bytes = reserve_bytes.saturating_sub(outside_large.total_bytes());
+    for (kind, quarters) in variety.multiples() {
+        for (_, bytes) in large.iter().filter(|(scope, _)| scope.kind() == kind) {
+            free_bytes -= bytes.min(most_bytes(free_bytes, quarters));
+        }
+    }
+    free_bytes
 }
 
 fn share_bytes(free_bytes: u64, quarters: u64) -> u64 {
@@ -96,16 +119,13 @@ impl Shares {
     /// Only `growth` counts against the reserve. The copies of a split or a move do not, because nothing could refuse them.
     /// `others_bytes` is the part of the growth that other leaders have admitted.
     pub(crate) fn new(reserve_bytes: u64, growth: &Growth, others_bytes: u64, variety: Variety) -> Self {
-        // Several leaders can give a scope its share in the same instant. What it then has beyond the most that one leader would
-        // have given it must not be missing for other senders.
-        let most_bytes = |quarters: u64| reserve_bytes / (4 + quarters) * quarters;
-        let sizes = Division::new(growth, variety, most_bytes).sizes;
-        let excess_of_kind = |(kind, quarters): (Kind, u64)| -> u64 {
-            let of_kind = sizes.iter().filter(|(scope, _)| scope.kind() == kind);
-            of_kind.map(|(_, bytes)| bytes.saturating_sub(most_bytes(quarters))).sum()
-        };
-        let excess_bytes: u64 = variety.multiples().map(excess_of_kind).iter().sum();
-        let free_bytes = reserve_bytes.saturating_sub(growth.total_bytes() - excess_bytes.min(others_bytes));
+        // Leaders that admit in the same instant all give away shares of the same memory. The excess must not be missing for other
+        // senders, so the heads may exceed their limit by it.
+        let own_bytes = growth.total_bytes().saturating_sub(others_bytes);
+        let left_bytes = reserve_bytes.saturating_sub(growth.total_bytes());
+        let free_bytes =
+            free_in_turns(reserve_bytes, growth, variety).min(reserve_bytes.saturating_sub(own_bytes)).max(left_bytes);
+
         let sizes = Division::new(growth, variety, |quarters| share_bytes(free_bytes, quarters)).sizes;
         Self { variety, reserve_bytes, free_bytes, sizes }
     }
@@ -123,13 +143,7 @@ impl Shares {
             return Err(exceeded.map(|(scope, _)| scope).find(is_to_blame).map_or(Refusal::Full, Refusal::OverShare));
         }
         self.free_bytes = free_bytes;
-        for (scope, share) in scopes {
-            let was_large = self.sizes.of(scope) >= share / 2;
-            self.sizes.add(scope, bytes);
-            if was_large {
-                break;
-            }
-        }
+        self.sizes.extend(scopes.map(|(scope, _)| (scope, bytes)));
         Ok(())
     }
 }

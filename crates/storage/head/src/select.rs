@@ -10,6 +10,7 @@ pub(crate) mod count;
 pub(crate) mod cut_contents;
 pub(crate) mod ended;
 pub(crate) mod labels;
+pub(crate) mod newness;
 pub(crate) mod pairs;
 mod presence;
 pub(crate) mod projection;

@@ -12,11 +12,11 @@ pub(crate) fn nodes_of(state: &ClusterState, shard: ShardId) -> Vec<NodeId> {
     shard.map_or_else(Vec::new, |shard| shard.replicas.iter().chain(&shard.joining).copied().collect())
 }
 
-/// The other nodes that share a data shard with a node, or are about to.
-pub(crate) fn neighbours_of(state: &ClusterState, own: NodeId) -> BTreeSet<NodeId> {
-    let shards = state.shard_map.iter().flat_map(|map| map.shards.keys());
+/// The other nodes that share a data shard with a node, or are about to; `None` without a shard map.
+pub(crate) fn neighbours_of(state: &ClusterState, own: NodeId) -> Option<BTreeSet<NodeId>> {
+    let shards = state.shard_map.as_ref()?.shards.keys();
     let of_shards = shards.filter(|id| **id != ShardId::META).map(|id| nodes_of(state, *id));
-    of_shards.filter(|nodes| nodes.contains(&own)).flatten().filter(|node| *node != own).collect()
+    Some(of_shards.filter(|nodes| nodes.contains(&own)).flatten().filter(|node| *node != own).collect())
 }
 
 /// The shards that may have or admit series of a tenant, each with the tenant's slots that it owns or is being given.

@@ -100,8 +100,23 @@ fn an_explosion_stops_at_its_share_and_leaves_room_for_the_pods_of_others() {
 #[test]
 fn explosions_in_a_row_each_leave_two_thirds() {
     let mut node = Node::with_series(8_500);
-    let senders = [METRIC, OTHER_METRIC, OTHER_JOB, OTHER_SITE, OTHER_TENANT];
-    assert_eq!(senders.map(|sender| node.offer(sender, LIMIT)), [500, 333, 222, 148, 99]);
+    let senders = [METRIC, OTHER_JOB, OTHER_SITE, OTHER_TENANT];
+    assert_eq!(senders.map(|sender| node.offer(sender, LIMIT)), [500, 333, 222, 148]);
+}
+
+#[test]
+fn many_explosions_in_one_job_or_of_one_metric_leave_room_for_others() {
+    for (what, is_of_one_job) in [("twelve metrics of a job", true), ("a metric at twelve sites", false)] {
+        let mut node = Node::with_series(8_500);
+        for number in 0..12 {
+            let (Wanted { leaf, .. }, name) = (wanted(METRIC, 0), Some(NameHash(100 + number)));
+            let leaf = if is_of_one_job { Scope { metric: name, ..leaf } } else { Scope { site: name, ..leaf } };
+            for _ in 0..20 {
+                node.decide(&[Wanted { leaf, ..wanted(METRIC, 0) }; 50]);
+            }
+        }
+        assert_eq!(node.offer(OTHER_JOB, 100), 100, "{what}: {} series", node.series);
+    }
 }
 
 #[test]
@@ -144,6 +159,21 @@ fn a_scope_gets_one_share_from_all_leaders_and_only_one_counts_if_they_give_it_a
         first.others_growth = first.own_growth.iter().map(|(scope, bytes)| (scope, 2 * bytes)).collect();
         first.series += 2 * share;
         assert_eq!([first.offer(exploding, LIMIT), first.offer(OTHER_SITE, pod_series)], [0, pod_series]);
+    }
+}
+
+#[test]
+fn different_explosions_that_leaders_admit_in_the_same_instant_leave_room_for_others() {
+    for senders in [[METRIC, OTHER_METRIC, OTHER_SITE], [JOB, NEW_JOBS, OTHER_SITE]] {
+        let [mut first, others @ ..] = senders.map(|sender| {
+            let mut node = Node::with_series(8_500);
+            node.offer(sender, LIMIT);
+            node
+        });
+        first.others_growth = others.iter().flat_map(|node| node.own_growth.iter()).collect();
+        first.series += first.others_growth.total_bytes() / SERIES_BYTES;
+        assert!(first.series >= LIMIT);
+        assert_eq!([first.offer(OTHER_JOB, 80), first.offer(senders[0], LIMIT)], [80, 0]);
     }
 }
 

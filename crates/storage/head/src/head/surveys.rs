@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{SeriesHash, TargetId, TenantId};
+use model::{Labels, SeriesHash, TargetId, TenantId};
 use record::{PushedBatch, ScrapeRow, StartUse};
 use ring::{SiteId, SiteLabel};
 
@@ -14,6 +14,7 @@ use crate::select::census::{
     Census, Departed, IsOwn, Moves, active_series, continued_series, counted_series, departed_series,
 };
 use crate::select::ended::{Endings, SampledSeries, ended_series, sample_series};
+use crate::select::newness::{first_series_with, labels_with_new_values};
 use crate::select::sites::{largest_pushed_targets, series_by_site, series_by_site_name};
 
 impl HeadView {
@@ -94,9 +95,25 @@ impl HeadView {
     /// The lowest id among the series of a tenant that have a label pair; `None` if there are none. Ids are given in ascending order
     /// unless series have been dropped, so a pair with a higher id has usually appeared later.
     pub fn first_series_with(&self, tenant: &TenantId, name: &str, value: &str) -> Option<u32> {
-        let mut first = None;
-        self.0.tenants.get(tenant)?.store.index.series_with(name, value).any(|series| first.replace(series).is_none());
-        first
+        first_series_with(&self.0.tenants.get(tenant)?.store, name, value)
+    }
+
+    /// The names of the labels of a new series whose values are new to the head.
+    pub fn labels_with_new_values<'a>(&self, tenant: &TenantId, labels: &'a Labels) -> Vec<&'a str> {
+        match self.0.tenants.get(tenant) {
+            Some(head) => labels_with_new_values(&head.store, labels),
+            None => labels.iter().map(|(name, _)| name).collect(),
+        }
+    }
+
+    /// The number of series of a tenant that have a label pair. Cheap.
+    pub fn series_count_with(&self, tenant: &TenantId, name: &str, value: &str) -> u64 {
+        self.0.tenants.get(tenant).map_or(0, |head| head.store.index.series_with(name, value).len())
+    }
+
+    /// The number of series of a tenant. Cheap.
+    pub fn series_count_of(&self, tenant: &TenantId) -> u64 {
+        self.0.tenants.get(tenant).map_or(0, |head| head.store.index.len())
     }
 
     /// The value that all series of a tenant have for a label, which is empty if none has the label; `None` if they differ.

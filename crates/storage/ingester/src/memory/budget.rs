@@ -81,9 +81,14 @@ struct Neighbour {
 }
 
 impl Neighbour {
+    fn new(report: &HeadPressure, own_needed_bytes: u64) -> Self {
+        let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
+        Self { fill, growth: growth_from_proto(&report.growth), own_needed_bytes }
+    }
+
     /// The neighbour is assumed to have gained or lost as much as this node since its report. A neighbour that is down will, too.
-    fn fill(&self, own: Fill) -> Fill {
-        let needed_bytes = self.fill.with(own.needed_bytes).needed_bytes.saturating_sub(self.own_needed_bytes);
+    fn fill(&self, own_needed_bytes: u64) -> Fill {
+        let needed_bytes = self.fill.with(own_needed_bytes).needed_bytes.saturating_sub(self.own_needed_bytes);
         Fill { needed_bytes, ..self.fill }
     }
 }
@@ -125,7 +130,9 @@ impl MemoryBudget {
     /// `former` is the state before the node was restarted, and is empty if that is not known.
     pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
         let (loading_bytes, growth) = (Some(former.needed_bytes), growth_from_proto(&former.growth));
-        let state = State { limit_bytes, loading_bytes, growth, ..State::default() };
+        let with_id = |it: &HeadPressure| (NodeId(it.node_id), Some(Neighbour::new(it, former.needed_bytes)));
+        let neighbours = former.neighbours.iter().map(with_id).collect();
+        let state = State { limit_bytes, loading_bytes, growth, neighbours, ..State::default() };
         Self { state: Arc::new(Mutex::new(state)), grown: Arc::default(), clock }
     }
 
@@ -149,7 +156,12 @@ impl MemoryBudget {
     pub(crate) fn set_neighbours(&self, nodes: BTreeSet<NodeId>, shards: usize) {
         let mut state = self.state.lock();
         state.other_leaders = nodes.len().min(shards.saturating_sub(1)) as u64;
-        state.neighbours = nodes.into_iter().map(|node| (node, state.neighbours.remove(&node).flatten())).collect();
+        let neighbours = nodes.into_iter().map(|node| (node, state.neighbours.remove(&node).flatten())).collect();
+        // The series that a former neighbour has admitted stay in their shards, so this node takes over its growth.
+        for former in std::mem::replace(&mut state.neighbours, neighbours).into_values().flatten() {
+            state.growth.extend(former.growth.iter());
+            state.growth.bound();
+        }
     }
 
     /// Sets the measured memory of the heads, and the units that their series were charged at that time.
@@ -184,7 +196,10 @@ impl MemoryBudget {
     /// Forgets the growth whose memory is free again. Returns whether any growth is left.
     pub(crate) fn forget_freed(&self, variety: Variety) -> bool {
         let state = &mut *self.state.lock();
-        let fill = state.fills().max_by_key(|fill| fill.in_reserve_bytes()).expect("this node has a fill");
+        // The estimates fall when this node loses a replica, although its neighbours have freed nothing.
+        let reported = state.neighbours.values().flatten().map(|neighbour| neighbour.fill);
+        let fill =
+            state.fills().chain(reported).max_by_key(|fill| fill.in_reserve_bytes()).expect("this node has a fill");
         let of_neighbours = state.neighbours.values_mut().flatten().map(|neighbour| &mut neighbour.growth);
         for growth in of_neighbours.chain([&mut state.growth]) {
             *growth = capacity::without_freed(growth, fill, variety);
@@ -192,8 +207,18 @@ impl MemoryBudget {
         state.growth.total_bytes() > 0
     }
 
-    /// What this node tells its neighbours, and keeps for a restart.
-    pub(crate) fn pressure(&self) -> HeadPressure {
+    /// What this node keeps for a restart.
+    pub(crate) fn to_save(&self) -> HeadPressure {
+        let own = self.pressure();
+        let to_proto = |(node, neighbour): (&NodeId, &Option<Neighbour>)| {
+            let Fill { needed_bytes, limit_bytes } = neighbour.as_ref()?.fill(own.needed_bytes);
+            Some(HeadPressure { node_id: node.0, needed_bytes, limit_bytes, ..HeadPressure::default() })
+        };
+        HeadPressure { neighbours: self.state.lock().neighbours.iter().filter_map(to_proto).collect(), ..own }
+    }
+
+    /// What this node tells its neighbours.
+    fn pressure(&self) -> HeadPressure {
         let state = self.state.lock();
         let Fill { needed_bytes, limit_bytes } = state.promised_fill();
         HeadPressure { needed_bytes, limit_bytes, growth: growth_to_proto(&state.growth), ..HeadPressure::default() }
@@ -316,15 +341,14 @@ impl consensus::Notes for MemoryBudget {
     }
 
     fn receive_note(&self, from: NodeId, note: Bytes) {
-        let HeadPressure { needed_bytes, limit_bytes, growth, .. } = match HeadPressure::decode(note) {
+        let report = match HeadPressure::decode(note) {
             Ok(report) => report,
             Err(error) => return tracing::warn!(node = %from, %error, "a node's report on its heads does not decode"),
         };
-        let (fill, growth) = (Fill { needed_bytes, limit_bytes }, growth_from_proto(&growth));
         let mut state = self.state.lock();
         let own_needed_bytes = state.own_fill().needed_bytes;
-        if let Some(report) = state.neighbours.get_mut(&from) {
-            *report = Some(Neighbour { fill, growth, own_needed_bytes });
+        if let Some(neighbour) = state.neighbours.get_mut(&from) {
+            *neighbour = Some(Neighbour::new(&report, own_needed_bytes));
         }
     }
 }
@@ -352,13 +376,13 @@ impl State {
     /// The fills of this node and of all its neighbours.
     fn fills(&self) -> impl Iterator<Item = Fill> {
         let own = self.promised_fill();
-        self.neighbours.values().flatten().map(move |neighbour| neighbour.fill(own)).chain([own])
+        self.neighbours.values().flatten().map(move |neighbour| neighbour.fill(own.needed_bytes)).chain([own])
     }
 
     fn fullest(&self, nodes: &[NodeId], bytes: u64) -> Fill {
         let own = self.promised_fill();
         let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node)?.as_ref());
-        neighbours.fold(own, |fullest, neighbour| fullest.fuller(neighbour.fill(own), bytes))
+        neighbours.fold(own, |fullest, neighbour| fullest.fuller(neighbour.fill(own.needed_bytes), bytes))
     }
 
     fn expire_admissions(&mut self, now: Instant) {

@@ -5,7 +5,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use capacity::{Fill, Refusal};
+use capacity::{Fill, NameHash, Refusal};
 use model::METRIC_NAME;
 use proto::pressure::{Culprit, RefusedSeries};
 use ring::SiteLabel;
@@ -39,7 +39,10 @@ impl Refused {
         fill: Fill,
         site_label: &SiteLabel,
     ) -> String {
-        let cause = if self.0.len() < MOST_CULPRITS || self.0.contains_key(&cause) { cause } else { Refusal::Full };
+        // New tenants share a scope, and none of them may learn the names in the series of another.
+        let spans_tenants = matches!(cause, Refusal::OverShare(scope) if scope.tenant == NameHash::NEW);
+        let has_place = self.0.len() < MOST_CULPRITS || self.0.contains_key(&cause);
+        let cause = if has_place && !spans_tenants { cause } else { Refusal::Full };
         let is_first = !self.0.contains_key(&cause);
         let sketch = self.0.entry(cause).or_default();
         series.for_each(|(hash, example)| sketch.add(hash, example));
@@ -88,21 +91,23 @@ fn culprit_of(cause: Refusal, sketch: &Sketch, site_label: &SiteLabel) -> Option
     let common = |name_of: &dyn Fn(&Example) -> &str| {
         largest(name_of).filter(|(_, bytes)| 100 * bytes >= NAMED_PERCENT * total_bytes).map(|(name, _)| name)
     };
+    let label = exploding_label(sketch);
     Some(Culprit {
         tenant: sketch.examples().next()?.tenant.to_string(),
         site: common(&|example| example.labels.value(site_label.as_str())),
         job: common(&|example| example.labels.value("job")),
         metric: common(&|example| family_name(example.labels.metric())),
         largest_metric: largest(&|example| example.labels.metric())?.0,
-        label: exploding_label(sketch).to_owned(),
+        label: label.to_owned(),
+        varies_within_target: varies_within_target(sketch, label),
     })
 }
 
 /// The label with the most new values; empty if there is none, as when the id is in the name of a label.
 fn exploding_label(sketch: &Sketch) -> &str {
     let mut values = BTreeMap::<&str, BTreeSet<&str>>::new();
-    for Example { labels, newest_labels, .. } in sketch.examples() {
-        for name in newest_labels {
+    for Example { labels, new_labels, .. } in sketch.examples() {
+        for name in new_labels {
             values.entry(name).or_default().insert(labels.value(name));
         }
     }
@@ -110,6 +115,13 @@ fn exploding_label(sketch: &Sketch) -> &str {
     let precedence = |name: &str| ["instance", "job", METRIC_NAME].iter().position(|known| *known == name);
     let varying = values.into_iter().filter(|(_, values)| values.len() > 1);
     varying.max_by_key(|(name, values)| (values.len(), precedence(name))).map_or("", |(name, _)| name)
+}
+
+fn varies_within_target(sketch: &Sketch, label: &str) -> bool {
+    let mut first_values = BTreeMap::<&str, &str>::new();
+    sketch.examples().any(|Example { labels, .. }| {
+        *first_values.entry(labels.value("instance")).or_insert(labels.value(label)) != labels.value(label)
+    })
 }
 
 /// The reason for the series of a culprit. The text before the clause on growth names no series, for users who may see only some. It

@@ -39,13 +39,9 @@ impl PressureFile {
         &self.saved
     }
 
-    /// Writes the file if the heads have changed by a hundredth of their limit, or their growth by a thousandth. After an error, the
-    /// next call tries again.
+    /// Writes the file if the state has changed notably. After an error, the next call tries again.
     pub(crate) async fn save(&mut self, pressure: HeadPressure) -> io::Result<()> {
-        let grown_bytes = |it: &HeadPressure| growth_from_proto(&it.growth).total_bytes();
-        if self.saved.needed_bytes.abs_diff(pressure.needed_bytes) <= pressure.limit_bytes / 100
-            && grown_bytes(&self.saved).abs_diff(grown_bytes(&pressure)) <= pressure.limit_bytes / 1000
-        {
+        if is_close(&self.saved, &pressure) {
             return Ok(());
         }
         let (disk, path, bytes) = (self.disk.clone(), self.path.clone(), pressure.encode_to_vec());
@@ -53,6 +49,17 @@ impl PressureFile {
         self.saved = pressure;
         Ok(())
     }
+}
+
+/// Whether the heads of this node and of its neighbours differ by at most a hundredth of their limit, and the growth by a thousandth.
+fn is_close(saved: &HeadPressure, new: &HeadPressure) -> bool {
+    let grown_bytes = |it: &HeadPressure| growth_from_proto(&it.growth).total_bytes();
+    saved.needed_bytes.abs_diff(new.needed_bytes) <= new.limit_bytes / 100
+        && grown_bytes(saved).abs_diff(grown_bytes(new)) <= new.limit_bytes / 1000
+        && saved.neighbours.len() == new.neighbours.len()
+        && saved.neighbours.iter().zip(&new.neighbours).all(|(saved, new)| {
+            (saved.node_id, saved.limit_bytes) == (new.node_id, new.limit_bytes) && is_close(saved, new)
+        })
 }
 
 fn read(disk: &dyn Disk, path: &Path) -> io::Result<HeadPressure> {

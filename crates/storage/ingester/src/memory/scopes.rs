@@ -3,15 +3,21 @@
 use std::collections::{HashMap, HashSet};
 
 use capacity::{Growth, NameHash, Scope};
+use head::HeadView;
 use model::{Labels, METRIC_NAME, TenantId};
 use proto::pressure::ScopeGrowth;
 use ring::SiteLabel;
 use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 
-use super::survey::ShardHead;
-
 /// The series of a histogram or a summary explode together, so these endings of their names are ignored.
 const FAMILY_SUFFIXES: [&str; 4] = ["_bucket", "_sum", "_count", "_created"];
+/// A name is old if a series among the oldest of this part of a head has it.
+const OLD_PART: u64 = 8;
+/// A job is small if it has less than this part of its tenant's series in a head.
+const SMALL_PART: u64 = 100;
+/// The leaf that the series of all new tenants share.
+const NEW_TENANTS: Scope =
+    Scope { tenant: NameHash::NEW, site: Some(NameHash::NEW), job: Some(NameHash::NEW), metric: Some(NameHash::NEW) };
 
 /// The name of the metric family that a metric belongs to.
 pub(super) fn family_name(metric: &str) -> &str {
@@ -25,8 +31,8 @@ pub(super) fn leaf(tenant: &TenantId, site: &str, job: &str, metric: &str) -> Sc
     Scope { tenant, site: Some(site), job: Some(job), metric: Some(metric) }
 }
 
-/// The sites, jobs and metrics that have first appeared in the reserve, by hash. They count as new until the heads leave the reserve.
-/// Otherwise the job `backup-4711` would get a scope of its own as soon as one of its series is stored.
+/// The names that have first appeared in the reserve, by their keys. They count as new until the
+/// heads leave the reserve. Otherwise the job `backup-4711` would get a scope of its own as soon as one of its series is stored.
 #[derive(Default)]
 pub(crate) struct NewNames(HashSet<u64>);
 
@@ -34,51 +40,67 @@ pub(crate) struct NewNames(HashSet<u64>);
 pub(crate) struct Leaves<'a> {
     pub(crate) tenant: &'a TenantId,
     pub(crate) site_label: &'a SiteLabel,
-    pub(crate) heads: &'a [ShardHead],
+    /// The head that the record is for, and all heads of the node.
+    pub(crate) own_head: &'a HeadView,
+    pub(crate) heads: Vec<&'a HeadView>,
 }
 
 impl Leaves<'_> {
-    /// The leaf of each series. Names that no head has, and those among `new_names`, become [`NameHash::NEW`].
+    /// The leaf of each series, in which new names are replaced by those that stand for them.
     pub(crate) fn of<'a>(&self, series: impl Iterator<Item = &'a Labels>, new_names: &NewNames) -> Vec<Scope> {
-        let mut are_new = HashMap::<u64, bool>::new();
+        let is_known_tenant = self.heads.iter().any(|view| view.series_count_of(self.tenant) > 0);
+        if !is_known_tenant || new_names.0.contains(&self.key("", "")) {
+            return series.map(|_| NEW_TENANTS).collect();
+        }
+        let mut stand_ins = HashMap::<u64, Option<NameHash>>::new();
         let leaf_of = |labels: &Labels| {
-            let mut scope = self.named_leaf(labels);
-            for (label, field) in
-                self.scope_labels().into_iter().zip([&mut scope.site, &mut scope.job, &mut scope.metric])
-            {
-                let (value, key) = (labels.value(label), self.key(label, labels));
-                let is_missing = |head: &ShardHead| head.view.first_series_with(self.tenant, label, value).is_none();
-                let is_new = || new_names.0.contains(&key) || !value.is_empty() && self.heads.iter().all(is_missing);
-                if *are_new.entry(key).or_insert_with(is_new) {
-                    *field = Some(NameHash::NEW);
-                }
-            }
-            scope
+            let [site, job, metric] = self.scope_labels().map(|label| labels.value(label));
+            let named = leaf(self.tenant, site, job, metric);
+            let [site, job, metric] = self.scope_labels().map(|label| {
+                let (value, key) = (labels.value(label), self.key(label, labels.value(label)));
+                let find =
+                    || if new_names.0.contains(&key) { Some(NameHash::NEW) } else { self.stand_in(label, value) };
+                *stand_ins.entry(key).or_insert_with(find)
+            });
+            Scope { site: site.or(named.site), job: job.or(named.job), metric: metric.or(named.metric), ..named }
         };
         series.map(leaf_of).collect()
     }
 
+    /// The name that stands for a site, a job or a metric; `None` if the value has a scope of its own.
+    fn stand_in(&self, label: &str, value: &str) -> Option<NameHash> {
+        let first_series = |view: &HeadView| view.first_series_with(self.tenant, label, value).map(u64::from);
+        let is_old =
+            |view: &HeadView| first_series(view).is_some_and(|id| id <= view.series_count_of(self.tenant) / OLD_PART);
+        let mut views = self.heads.iter().copied();
+        let own_series = self.own_head.series_count_with(self.tenant, label, value);
+        let is_small_job = label == "job" && own_series < self.own_head.series_count_of(self.tenant) / SMALL_PART;
+        if value.is_empty() || own_series > 0 && !is_small_job || views.clone().any(is_old) {
+            return None;
+        }
+        Some(if views.any(|view| first_series(view).is_some()) { NameHash::MINOR } else { NameHash::NEW })
+    }
+
     /// Remembers the new names of an admitted series.
     pub(crate) fn remember(&self, labels: &Labels, leaf: Scope, new_names: &mut NewNames) {
-        let fields = self.scope_labels().into_iter().zip([leaf.site, leaf.job, leaf.metric]);
-        let new = fields.filter(|(_, field)| *field == Some(NameHash::NEW));
-        new_names.0.extend(new.map(|(label, _)| self.key(label, labels)));
+        if leaf == NEW_TENANTS {
+            new_names.0.insert(self.key("", ""));
+            return;
+        }
+        for (label, name) in self.scope_labels().into_iter().zip([leaf.site, leaf.job, leaf.metric]) {
+            if name == Some(NameHash::NEW) {
+                new_names.0.insert(self.key(label, labels.value(label)));
+            }
+        }
     }
 
     fn scope_labels(&self) -> [&str; 3] {
         [self.site_label.as_str(), "job", METRIC_NAME]
     }
 
-    fn named_leaf(&self, labels: &Labels) -> Scope {
-        let [site, job, metric] = self.scope_labels().map(|label| labels.value(label));
-        leaf(self.tenant, site, job, metric)
-    }
-
-    /// The hash of the tenant and one label pair of a series.
-    fn key(&self, label: &str, labels: &Labels) -> u64 {
-        [self.tenant.as_str(), label, labels.value(label)]
-            .iter()
-            .fold(0, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed))
+    /// The hash of the tenant and a label pair. The empty pair stands for the tenant itself.
+    fn key(&self, label: &str, value: &str) -> u64 {
+        [self.tenant.as_str(), label, value].iter().fold(0, |seed, text| xxh3_64_with_seed(text.as_bytes(), seed))
     }
 }
 

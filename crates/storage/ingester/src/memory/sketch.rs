@@ -14,8 +14,8 @@ const MOST_EXAMPLES: usize = 256;
 pub(crate) struct Example {
     pub(crate) tenant: TenantId,
     pub(crate) labels: Labels,
-    /// The names of the labels whose values have appeared last in the head, or not yet.
-    pub(crate) newest_labels: Vec<String>,
+    /// The names of the labels whose values are new to the head.
+    pub(crate) new_labels: Vec<String>,
     pub(crate) charge: Charge,
     /// By this time the sender will have offered the series again, if it still has the series.
     pub(crate) expires_at: Instant,
@@ -68,8 +68,8 @@ mod tests {
     fn add(sketch: &mut Sketch, numbers: std::ops::Range<u32>, expires_at: Instant) -> u64 {
         for number in numbers {
             let labels = Labels::from_pairs([("id", number.to_string().as_str())]);
-            let (tenant, charge, newest_labels) = (TenantId::default(), Charge::ORDINARY, Vec::new());
-            sketch.add(labels.series_hash().0, || Example { tenant, labels, newest_labels, charge, expires_at });
+            let (tenant, charge, new_labels) = (TenantId::default(), Charge::ORDINARY, Vec::new());
+            sketch.add(labels.series_hash().0, || Example { tenant, labels, new_labels, charge, expires_at });
         }
         sketch.examples().count() as u64 * sketch.weight()
     }

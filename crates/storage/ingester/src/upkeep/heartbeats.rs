@@ -84,7 +84,9 @@ impl Heartbeats {
             let Fill { needed_bytes, limit_bytes } = budget.own_fill();
             let memory_bytes = measured_bytes.load(Ordering::Relaxed);
             let all = replicas.all();
-            budget.set_neighbours(neighbours_of(&self.client.state(), self.own), all.len());
+            if let Some(neighbours) = neighbours_of(&self.client.state(), self.own) {
+                budget.set_neighbours(neighbours, all.len());
+            }
             let site_label = self.client.state().site_label();
             let mut reports = join_all(all.iter().map(|replica| replica.report(&site_label))).await;
             self.show(replicas, &reports);
@@ -117,7 +119,7 @@ impl Heartbeats {
                     needed_bytes,
                     limit_bytes,
                     refused: findings.refused(),
-                    growth: Vec::new(),
+                    ..HeadPressure::default()
                 }),
             };
             let asked = replicas.clock().now();

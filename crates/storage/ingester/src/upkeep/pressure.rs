@@ -31,7 +31,7 @@ pub(crate) async fn watch(replicas: Arc<Replicas>, mut file: PressureFile) {
     let saving = async {
         loop {
             clock.timeout(INTERVAL, budget.grown()).await;
-            if let Err(error) = file.save(budget.pressure()).await {
+            if let Err(error) = file.save(budget.to_save()).await {
                 tracing::warn!(%error, "can't save how full the heads are");
                 clock.sleep(INTERVAL).await;
             }

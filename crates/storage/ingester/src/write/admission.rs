@@ -12,8 +12,8 @@ use model::NodeId;
 use proto::entry::Record;
 use proto::entry::record::Record as Body;
 use proto::quota;
-use stdx::Instant;
 
+use self::offer::Paused;
 use super::parents::{self, AwaitsParent, Parents};
 use crate::memory::budget::Reservation;
 use crate::replica::Replica;
@@ -33,10 +33,7 @@ pub(crate) struct Admitted {
 /// Why a record gets no verdict yet.
 enum Delay {
     Parent,
-    /// See [`MemoryBudget::pause`](crate::memory::budget::MemoryBudget::pause).
-    OtherLeaders {
-        until: Instant,
-    },
+    OtherLeaders(Paused),
 }
 
 impl From<AwaitsParent> for Delay {
@@ -75,7 +72,7 @@ impl<'a> Admission<'a> {
                 Err(Delay::Parent) => {
                     admitted.awaiting_parents.push(admitted.records.len() + admitted.awaiting_parents.len());
                 }
-                Err(Delay::OtherLeaders { until }) => {
+                Err(Delay::OtherLeaders(Paused { until })) => {
                     offered.push_front(record);
                     if !admitted.records.is_empty() {
                         break;
@@ -121,6 +118,6 @@ impl<'a> Admission<'a> {
             Some(continued) => continued,
             None => Box::pin(self.parents.continued_series(record)).await?,
         };
-        Box::pin(offer::admit_series(replicas, replica, record, continued, nodes)).await
+        Box::pin(offer::admit_series(replicas, replica, record, continued, nodes)).await.map_err(Delay::OtherLeaders)
     }
 }

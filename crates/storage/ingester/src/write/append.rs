@@ -188,6 +188,10 @@ async fn append_records(
         }
         drop(reservations);
         awaiting_parents.into_iter().for_each(|at| answers.insert(first + at, moved.clone()));
+        // The slot of a rejected record may arrive here before the next entry, whose records would then overtake that record.
+        if answers[first..].iter().any(|answer| answer.outcome == moved.outcome) {
+            answers.extend(offered.drain(..).map(|_| moved.clone()));
+        }
     }
     unproposed.into_iter().for_each(|(at, answer)| answers.insert(at, answer));
     Outcome::Answered(answers)

@@ -67,7 +67,7 @@ async fn a_restart_changes_neither_the_fill_nor_the_growth() {
     let (before, _series) = budget(1000);
     let growth = Growth::from_iter([(SCOPE, 50 * SERIES_BYTES)]);
     let _pending = before.reserve(Vec::new(), 900 * SERIES_BYTES, &growth);
-    let after = MemoryBudget::new(1000 * SERIES_BYTES, &before.pressure(), Clock::system());
+    let after = MemoryBudget::new(1000 * SERIES_BYTES, &before.to_save(), Clock::system());
     drop(reserve(&after, 0..10));
     assert_eq!((needed_series(&after, &[]), after.growths().own), (910, growth));
     assert!(after.forget_freed(Variety::default()) && after.own_note().is_empty());
@@ -90,8 +90,10 @@ async fn the_fullest_replica_decides_and_is_assumed_to_follow_this_node_between_
     assert_eq!(needed_series(&large, &[NEIGHBOUR]), 470);
     series.store(500, Ordering::Relaxed);
     assert_eq!(needed_series(&large, &[NEIGHBOUR]), 350);
+    let restarted = MemoryBudget::new(1000 * SERIES_BYTES, &large.to_save(), Clock::system());
+    assert_eq!(needed_series(&restarted, &[NEIGHBOUR]), 350, "the neighbour may be down");
     large.set_neighbours(BTreeSet::new(), 1);
-    assert_eq!(needed_series(&large, &[NEIGHBOUR]), 500);
+    assert_eq!((needed_series(&large, &[NEIGHBOUR]), large.growths().own), (500, growth));
 }
 
 #[tokio::test(start_paused = true)]

@@ -11,8 +11,8 @@ use proto::entry::record::Record as Body;
 use proto::entry::{self, Record};
 use record::{RecordLimits, ScrapeRow};
 use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
+use stdx::Instant;
 
-use super::Delay;
 use crate::memory::budget::{Growths, MemoryBudget, Reservation};
 use crate::memory::diagnosis::Example;
 use crate::memory::report::Reports;
@@ -26,6 +26,11 @@ use crate::replicas::Replicas;
 const SURVEY_AGE: Duration = Duration::from_secs(2);
 /// A refused series is reported for this much longer than its sender needs to offer it again.
 const REPORT_MARGIN: Duration = Duration::from_secs(10);
+
+/// The leader must not admit series yet: see [`MemoryBudget::pause`].
+pub(super) struct Paused {
+    pub(super) until: Instant,
+}
 
 /// A new series that a limit may refuse.
 struct Offered {
@@ -51,7 +56,7 @@ pub(super) async fn admit_series(
     record: &mut Record,
     continued: Vec<u64>,
     nodes: &[NodeId],
-) -> Result<Option<Reservation>, Delay> {
+) -> Result<Option<Reservation>, Paused> {
     let HeadMemory { budget, turn, reports, pool } = replicas.memory();
     // The shard answers a record with an invalid tenant, and adds no series.
     let Some(tenant) = TenantId::new(&record.tenant) else { return Ok(None) };
@@ -65,7 +70,7 @@ pub(super) async fn admit_series(
         return Ok(None);
     }
     if let Some(until) = budget.pause(nodes) {
-        return Err(Delay::OtherLeaders { until });
+        return Err(Paused { until });
     }
     let bytes = offer.series.iter().map(|offered| offered.series.charge.bytes()).sum();
     if bytes <= budget.fullest(nodes, bytes).free_bytes(Line::Reserve) {
@@ -141,7 +146,12 @@ impl Offer {
 
     fn decide(&self, turn: &mut Turn, heads: &Heads, survey: &Survey, fill: Fill, growths: &Growths) -> Decision {
         let site_label = heads.endings.state.site_label();
-        let leaves = Leaves { tenant: &self.tenant, site_label: &site_label, heads: &heads.shards };
+        let leaves = Leaves {
+            tenant: &self.tenant,
+            site_label: &site_label,
+            own_head: &self.view,
+            heads: heads.shards.iter().map(|head| &head.view).collect(),
+        };
         let all_series = || self.series.iter().map(|offered| &offered.series);
         let with_leaves = all_series().zip(leaves.of(all_series().map(|series| &series.labels), &turn.new_names));
         let wanted = Vec::from_iter(with_leaves.map(|(series, leaf)| Wanted {
@@ -183,7 +193,9 @@ impl Offer {
         let example = |series: &NewSeries| Example {
             tenant: self.tenant.clone(),
             labels: series.labels.clone(),
-            newest_labels: self.newest_labels(series),
+            new_labels: Vec::from_iter(
+                self.view.labels_with_new_values(&self.tenant, &series.labels).into_iter().map(str::to_owned),
+            ),
             charge: series.charge,
             expires_at: heads.seen_at + self.repeat_time + REPORT_MARGIN,
         };
@@ -193,14 +205,5 @@ impl Offer {
             record::encode_refusal(reason, &Vec::from_iter(refused.iter().map(|offered| offered.series.position)))
         };
         by_cause.into_iter().map(encode).collect()
-    }
-
-    /// The labels of a series whose values have appeared last in the head, or not yet. So a label with a hundred new values on a
-    /// thousand old pods is newer than `pod`.
-    fn newest_labels(&self, series: &NewSeries) -> Vec<String> {
-        let first_series = |(name, value)| self.view.first_series_with(&self.tenant, name, value).unwrap_or(u32::MAX);
-        let newest = series.labels.iter().map(first_series).max();
-        let labels = series.labels.iter().filter(|pair| Some(first_series(*pair)) == newest);
-        labels.map(|(name, _)| name.to_owned()).collect()
     }
 }
