@@ -291,7 +291,7 @@ tests:
       - series: ringwood_target_scrapes_refused_series_total{job="ringwood", instance="s", cluster="eu"}
         values: 0+10x40
       - series: ringwood_ingester_refused_series{job="ringwood", instance="a", tenant="anonymous", site="us"}
-        values: _ 3x5 stale _x12 40x20
+        values: _ 3x3 stale _x14 40x20
     alert_rule_test:
       - {eval_time: 6m, alertname: RingwoodSeriesRefused}
       - {eval_time: 8m, alertname: RingwoodSeriesRefused}

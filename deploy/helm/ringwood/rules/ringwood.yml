@@ -206,17 +206,13 @@ groups:
           runbook: docs/runbooks/RingwoodSeriesExploding.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSeriesExploding.md"
       - alert: RingwoodSeriesRefused
-        # The gauge of the ingesters has the scraped, pushed and recorded series of no culprit. It can keep a single refusal for some
-        # minutes, which the offset filters out.
+        # The gauge of the ingesters has the scraped, pushed and recorded series of no culprit. It forgets a single refusal after a
+        # minute, or after four scrape intervals.
         # The counter of the scrapers also covers other causes and earlier releases, but includes the series of culprits. So it is
         # ignored during an explosion, unless an ingester refuses all new series for its disk, its memory or its full heads.
         # Full heads may refuse the series of the gauge itself, so they are recognized by their size, with 600 bytes for a series.
         expr: |
-          (
-            sum by (cluster) (label_replace(ringwood_ingester_refused_series{job="ringwood"}, "cluster", "$1", "site", "(.+)")) > 0
-              and on ()
-            max_over_time(ringwood_ingester_refused_series{job="ringwood"}[5m] offset 2m) > 0
-          )
+          sum by (cluster) (label_replace(ringwood_ingester_refused_series{job="ringwood"}, "cluster", "$1", "site", "(.+)")) > 0
             or
           (
             sum by (cluster) (increase(ringwood_target_scrapes_refused_series_total{job="ringwood"}[5m])) > 0

@@ -52,7 +52,7 @@ fn only_the_culprit_is_reported_until_the_reserve_is_used_up() {
 
     let lines: String = (0..SERIES_OF_TENANT).map(|number| format!("queue,cluster=us,n={number} value=1\n")).collect();
     let mut tenants = (0..).map(|number| format!("tenant-{number}"));
-    wait_until("small tenants have used up the reserve", TIMEOUT, || {
+    wait_until("new tenants have used up their share", TIMEOUT, || {
         let (status, _) = post_with(port, "/write", &[("X-Scope-OrgID", &tenants.next()?)], lines.as_bytes())?;
         (status == 400).then_some(())
     });
