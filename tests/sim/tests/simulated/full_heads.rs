@@ -175,7 +175,8 @@ async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
     for site in ["eu", "old"] {
         assert_eq!(bench.push(site, "logins", 0..series_of_each, Value::Float(1.0)).await, BTreeSet::new());
     }
-    bench.clock.sleep(Duration::from_secs(1)).await;
+    // Each ingester looks at its heads every five seconds, and must see the pressure before the first drop ends it.
+    bench.clock.sleep(Duration::from_secs(10)).await;
     for site in ["eu", "old"] {
         bench.push(site, "logins", 0..series_of_each, Value::Float(STALE_NAN)).await;
     }
