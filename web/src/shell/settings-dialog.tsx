@@ -34,7 +34,7 @@ export function SettingsDialog({ close }: { close: () => void }) {
       </p>
       <p>
         <label>
-          Tenant <input value={settings.tenant} placeholder={DEFAULT_TENANT} autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
+          Tenant <input defaultValue={settings.tenant} placeholder={DEFAULT_TENANT} autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
         </label>
       </p>
       <p>{box("completion", "Complete expressions while typing")}</p>
