@@ -49,6 +49,8 @@ enum Kind {
     Versions,
     /// Logs and options of RocksDB, which are only informative, and the location, of which no single field makes a copy.
     Note,
+    /// How full the heads were before a restart. The measurements of the running ingester replace these figures.
+    Pressure,
     /// The list of a snapshot's files.
     Manifest,
     Segment,
@@ -68,7 +70,7 @@ impl Kind {
         // Those of the log, because RocksDB has some redundant and some obsolete bytes.
         let of_log = [Self::WriteAheadLog, Self::Table, Self::Versions];
         // A hexadecimal digit of a hash may become upper case, which has the same value.
-        of_log.contains(&self) || [Self::Note, Self::Stray, Self::BlockMeta].contains(&self)
+        of_log.contains(&self) || [Self::Note, Self::Pressure, Self::Stray, Self::BlockMeta].contains(&self)
     }
 
     fn of(path: &Path, check: &NodeCheck) -> Self {
@@ -81,6 +83,7 @@ impl Kind {
             _ if check.notes.iter().any(|note| note.contains(text)) => Self::Stray,
             ("identity.json", _) => Self::Identity,
             ("location.json", _) => Self::Note,
+            ("pressure", _) => Self::Pressure,
             ("SYNCED", _) => Self::Mark,
             (_, "log") if of_log => Self::WriteAheadLog,
             (_, "sst") if of_log => Self::Table,

@@ -86,7 +86,7 @@ fn excess_series_are_rejected_and_existing_ones_continue() {
     heads_stay_small(&cluster, stored_before + stored(&cluster));
     check(&cluster, &fleet);
     // The leaders of the shards with the excess series reject them.
-    let is_logged = |name: &&str| cluster.log(name).contains("memory for new series");
+    let is_logged = |name: &&str| cluster.log(name).contains("new series are refused");
     wait_until("the rejection is logged", TIMEOUT, || {
         ["ingester-1", "ingester-2", "ingester-3"].iter().any(is_logged).then_some(())
     });
