@@ -1,4 +1,4 @@
-//! The decision about the new series of one record.
+//! The decision about the series of one record that ask for memory.
 
 use crate::scope::{Kind, Scope};
 use crate::shares::{Shares, without_freed};
@@ -7,6 +7,9 @@ use crate::{Charge, Fill, Growth, Line, Refusal, Variety};
 /// Series that replace ended ones are no growth, up to this part of the reserve. Without a bound, an id that changes with each scrape
 /// would pass for a rollout, and take all.
 const EXCUSED_PART: u64 = 3;
+
+/// A stored series is blamed for its refusal if its charge would rise by this much. An ordinary histogram gains a few buckets at a time.
+const NOTABLE_RISE_BYTES: u64 = 10_000;
 
 /// What the leader of a shard knows about the heads that would store a record.
 #[derive(Clone, Copy, Debug)]
@@ -23,15 +26,28 @@ pub struct Heads<'a> {
     pub variety: Variety,
 }
 
+/// Which exception from the limits applies to a series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SeriesKind {
+    /// The series is new, and all limits apply.
+    Ordinary,
+    /// The series reports on its target, as `up` does. It takes memory, but does not count for the limits of its tenant.
+    Report,
+    /// The series is stored in another part of its target, which has been split. No limit refuses it.
+    Continued,
+    /// The series is stored, and has a larger histogram than it is charged for. Only [`Line::Overrun`] limits it.
+    Growing,
+}
+
 /// A series that asks for memory.
 #[derive(Clone, Copy, Debug)]
 pub struct Wanted {
     /// The narrowest scope of the series.
     pub leaf: Scope,
-    /// What the series costs.
+    /// What the series costs, or what a growing series costs in addition.
     pub charge: Charge,
-    /// Whether the series reports on its target, as `up` does.
-    pub is_report: bool,
+    /// Which exception applies to the series.
+    pub kind: SeriesKind,
 }
 
 /// What has become of some series.
@@ -49,22 +65,27 @@ pub fn admit(heads: Heads<'_>, wanted: &[Wanted]) -> Decision {
     let by_job = by_leaf.sums_by(Kind::JOB_AT_SITE);
     let mut order = Vec::from_iter(0..wanted.len());
     order.sort_by_cached_key(|at| {
-        let Wanted { leaf, is_report, .. } = wanted[*at];
-        (!is_report, leaf.widened_to(Kind::JOB_AT_SITE).map(|job| by_job.of(job)), by_leaf.of(leaf))
+        let Wanted { leaf, kind, .. } = wanted[*at];
+        (kind != SeriesKind::Report, leaf.widened_to(Kind::JOB_AT_SITE).map(|job| by_job.of(job)), by_leaf.of(leaf))
     });
     let growth = counted_growth(heads);
     let mut shares = Shares::new(heads.fill.reserve_bytes(), &growth, heads.others_growth.total_bytes(), heads.variety);
-    let mut below_reserve_bytes = heads.fill.free_bytes(Line::Reserve);
+    let mut fill = heads.fill;
     let mut decision = Decision { verdicts: vec![Ok(()); wanted.len()], growth: Growth::default() };
     for at in order {
-        let Wanted { leaf, charge, .. } = wanted[at];
-        let in_reserve_bytes = charge.bytes().saturating_sub(below_reserve_bytes);
-        if in_reserve_bytes > 0 {
-            decision.verdicts[at] = shares.take(leaf, in_reserve_bytes);
-        }
+        let (Wanted { leaf, kind, .. }, bytes) = (wanted[at], wanted[at].charge.bytes());
+        let in_reserve_bytes = bytes.saturating_sub(fill.free_bytes(Line::Reserve));
+        decision.verdicts[at] = match kind {
+            SeriesKind::Growing if bytes > fill.free_bytes(Line::Overrun) => {
+                Err(if bytes >= NOTABLE_RISE_BYTES { Refusal::OverShare(leaf) } else { Refusal::Full })
+            }
+            SeriesKind::Ordinary | SeriesKind::Report if in_reserve_bytes > 0 => {
+                shares.take(leaf, in_reserve_bytes).inspect(|()| decision.growth.add(leaf, in_reserve_bytes))
+            }
+            _ => Ok(()),
+        };
         if decision.verdicts[at].is_ok() {
-            below_reserve_bytes -= charge.bytes() - in_reserve_bytes;
-            decision.growth.add(leaf, in_reserve_bytes);
+            fill = fill.with(bytes);
         }
     }
     decision

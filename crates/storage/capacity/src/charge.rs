@@ -1,7 +1,7 @@
 //! The charge of a series: the memory that the series takes in a head when it has the most open samples.
 //!
-//! A new histogram with 40 buckets takes less than 1 KB, and over 20 KB when it has 127 samples. By then nothing can refuse the series,
-//! so it is charged the larger size from its first sample on. `head/tests/memory.rs` compares the constants here with the allocations.
+//! A new histogram with 40 buckets takes less than 1 KB, and over 20 KB when it has 127 samples. A refusal at that time would break the
+//! series, so it is charged the larger size from its first sample on. `head/tests/memory.rs` compares the constants here with the allocations.
 
 /// The unit of charges, and the charge of an ordinary series: its labels, its index entry, and its floats until they are in a file.
 pub const SERIES_BYTES: u64 = 600;
@@ -23,7 +23,8 @@ const OPEN_HISTOGRAM_BYTES: u64 = 232;
 const OPEN_CELL_BYTES: u64 = 8;
 const COMPRESSED_CELL_BYTES: u64 = 1;
 
-/// A histogram begins with one bucket and gains others for hours, when nothing can refuse it. So it is charged for at least this many cells.
+/// A histogram begins with one bucket and gains others for hours. It is charged for at least this many cells, so that most histograms never
+/// have to ask for more memory.
 const LEAST_CELLS: u32 = 40;
 
 /// What decides the charge of a series.
@@ -64,6 +65,11 @@ impl Charge {
     /// The charge in multiples of [`SERIES_BYTES`]: for how many ordinary series this one counts.
     pub fn units(self) -> u32 {
         self.0
+    }
+
+    /// By how much this charge exceeds a former one; `None` if it does not.
+    pub fn rise_from(self, former: Self) -> Option<Self> {
+        (self > former).then(|| Self(self.0 - former.0))
     }
 
     /// The charge in bytes.

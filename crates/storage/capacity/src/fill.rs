@@ -13,6 +13,8 @@ pub enum Line {
     Urgent,
     /// The limit itself.
     Limit,
+    /// Stored series may grow until 110 %. The tenth above the limit keeps ordinary histograms whole while new series fill the heads.
+    Overrun,
 }
 
 impl Line {
@@ -22,6 +24,7 @@ impl Line {
             Self::Reserve => 85,
             Self::Urgent => 95,
             Self::Limit => 100,
+            Self::Overrun => 110,
         }
     }
 }
@@ -37,7 +40,7 @@ pub struct Fill {
 
 impl Fill {
     fn line_bytes(self, line: Line) -> u64 {
-        (u128::from(self.limit_bytes) * line.percent() / 100) as u64
+        u64::try_from(u128::from(self.limit_bytes) * line.percent() / 100).unwrap_or(u64::MAX)
     }
 
     /// The memory that is free below a line.

@@ -12,7 +12,7 @@ mod growth;
 mod scope;
 mod shares;
 
-pub use admit::{Decision, Heads, Wanted, admit};
+pub use admit::{Decision, Heads, SeriesKind, Wanted, admit};
 pub use charge::{Charge, SERIES_BYTES, SampleShape, SeriesShape, charge};
 pub use fill::{Fill, Line};
 pub use growth::Growth;

@@ -7,10 +7,12 @@
 //! 2. *Labels.* The tenant limits the number and the length of labels, and their total size has a fixed limit: [`label_limits`].
 //! 3. *The number of series.* The series takes room from the tenant's [`quota`] in this shard.
 //!
-//! A series that is in the head and counts for the limits is not checked again. An idle series is *released*: it stays in the head
+//! A series that is in the head and counts for the limits is checked again only if it is [growing](growing_series). An idle series is *released*: it stays in the head
 //! for its samples, but does not count, and has to be admitted again when it returns.
 
 pub(crate) mod candidate;
+pub(crate) mod estimate;
+pub(crate) mod growing_series;
 pub(crate) mod label_limits;
 mod late;
 pub(crate) mod matchers;

@@ -44,9 +44,9 @@ mod tenant; // The series of a tenant together with the state of its jobs.
 // 5. All tenants of a shard, behind `Head` and `HeadView`.
 mod head;
 
-pub use admission::candidate::{NewSeries, SeriesKind};
+pub use admission::candidate::NewSeries;
+pub use admission::estimate::{Estimate, estimate};
 pub use admission::matchers::{InvalidMatcher, matcher_to_proto, matchers_from_proto};
-pub use admission::new_series::{DefinedSeries, defined_series};
 pub use admission::quota::Demand;
 pub use election::Forecast;
 pub use encoding::error::SegmentError;

@@ -81,7 +81,7 @@ impl<'r> Push<'_, 'r, '_> {
         let place = found.place.or_else(|| self.store.find_pushed(found.fingerprint));
         let mut rejections = Rejections::new(series);
         match self.admit_series(position, series, Found { place, ..found }) {
-            Ok(at) => self.append_samples(at, series, &mut rejections),
+            Ok(at) => self.append_samples(position, at, series, &mut rejections),
             Err(Refusal { reason }) => {
                 self.answer.refused_series += 1;
                 rejections.refuse_all(reason.to_string());
@@ -139,13 +139,14 @@ impl<'r> Push<'_, 'r, '_> {
         admit(candidate, refuse_new_series.as_ref(), limits, self.quota, &mut self.answer)
     }
 
-    /// Appends the samples of the admitted series at a place.
-    fn append_samples(&mut self, at: u32, series: &PushedRef<'_>, rejections: &mut Rejections<'_>) {
+    /// Appends the samples of the admitted series at a position of the record. `at` is its place in the head.
+    fn append_samples(&mut self, position: u32, at: u32, series: &PushedRef<'_>, rejections: &mut Rejections<'_>) {
         let delta_range = if self.legacy.ignores_deltas { None } else { series.delta };
+        let lack_of_memory = self.options.limits.histogram_refusal_at(position);
         for (time, value, start) in series.samples_with_starts() {
             // Encoding a frame must not fail later, so a histogram is checked now.
             if let Value::Histogram(histogram) = value
-                && let Some(why) = why_not_storable(histogram)
+                && let Some(why) = why_not_storable(histogram).or_else(|| lack_of_memory.map(ToString::to_string))
             {
                 self.answer.refused_series += 1;
                 self.answer.reason = Some(why.clone().into());

@@ -23,7 +23,7 @@ pub use definition::{
     DefinitionError, decode_definition, decode_family, defined_label_bytes, encode_definition, encode_family,
     encode_series,
 };
-pub use limits::{REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM, encode_refusal};
+pub use limits::{HISTOGRAM_REFUSALS, REPORT_SERIES, RecordLimits, SeriesLimits, WAITS_FOR_ROOM, encode_refusal};
 pub use proto::entry::{DeltaRange, StartUse};
 pub use pushed::{PushedBatch, PushedRef, PushedSeries};
 pub use references::{

@@ -17,6 +17,9 @@ const BOUNDED_SERIES: u32 = 10;
 /// memory for shipping and compacting it. All replicas must apply the same value.
 const MAX_SERIES_BYTES: u64 = 2 << 20;
 
+/// From this feature level on, a verdict can refuse the histograms of a stored series.
+pub const HISTOGRAM_REFUSALS: u32 = 10;
+
 /// The reason for refusing a series that may fit into its tenant's limits once these are divided among the shards again.
 pub const WAITS_FOR_ROOM: &str = "new series wait until the shard has its part of the tenant's series limits";
 
@@ -76,6 +79,8 @@ pub struct RecordLimits {
     pub wall_ms: i64,
     /// The new series for which the heads have no memory: each reason with the ascending positions of its series in the record.
     pub refusals: Vec<(Arc<str>, Vec<u32>)>,
+    /// The same for the stored series whose histograms would need more memory than the heads have. In a scrape, the positions are slots.
+    pub histogram_refusals: Vec<(Arc<str>, Vec<u32>)>,
     /// When the leader has last got memory for new series after a refusal, in ms; 0: never, or long ago.
     pub room_since_ms: i64,
     /// Whether the shard has reached the feature level [`SINGLE_REFUSALS`]. That also helps the records of older senders.
@@ -98,6 +103,10 @@ fn decode_refusal(refusal: &entry::Refusal) -> (Arc<str>, Vec<u32>) {
     (refusal.reason.as_str().into(), refusal.positions.iter().map(next).collect())
 }
 
+fn reason_at(refusals: &[(Arc<str>, Vec<u32>)], position: u32) -> Option<&Arc<str>> {
+    refusals.iter().find(|(_, positions)| positions.binary_search(&position).is_ok()).map(|(reason, _)| reason)
+}
+
 impl RecordLimits {
     /// The limits in the verdict of a record of a batch.
     pub fn of(record: &entry::Record, batch: &entry::Batch) -> Self {
@@ -106,6 +115,7 @@ impl RecordLimits {
             max_series_bytes: if batch.feature_level >= BOUNDED_SERIES { MAX_SERIES_BYTES } else { 0 },
             wall_ms: batch.wall_ms,
             refusals: verdict.iter().flat_map(|verdict| &verdict.refusals).map(decode_refusal).collect(),
+            histogram_refusals: verdict.iter().flat_map(|it| &it.histogram_refusals).map(decode_refusal).collect(),
             room_since_ms: batch.room_since_ms,
             has_single_refusals: batch.feature_level >= SINGLE_REFUSALS,
             ..Self::default()
@@ -123,7 +133,12 @@ impl RecordLimits {
 
     /// Why the heads have no memory for the new series at a position of the record; `None` if they have some.
     pub fn refusal_at(&self, position: u32) -> Option<&Arc<str>> {
-        self.refusals.iter().find(|(_, positions)| positions.binary_search(&position).is_ok()).map(|(reason, _)| reason)
+        reason_at(&self.refusals, position)
+    }
+
+    /// Why the heads have no memory for the histograms of the stored series at a position; `None` if they have some.
+    pub fn histogram_refusal_at(&self, position: u32) -> Option<&Arc<str>> {
+        reason_at(&self.histogram_refusals, position)
     }
 
     /// How long a pushed series stays active after a sample has arrived, in ms; 0: the shard does not track that. Without series

@@ -218,3 +218,13 @@ fn the_additions_of_level_9_keep_their_bytes() {
     let bytes = b"\x92\x05\x0d\x08\x01\x12\x07\x0a\x01t\x12\x02\x04\x01\x18\x02";
     assert_eq!(entry::Shipped { early, ..Default::default() }.encode_to_vec(), bytes);
 }
+
+#[test]
+fn the_additions_of_level_10_keep_their_bytes() {
+    let histogram_refusals = vec![record::encode_refusal("a".to_owned(), &[2, 3])];
+    let verdict = entry::Verdict { histogram_refusals, ..Default::default() };
+    assert_eq!(verdict.encode_to_vec(), b"\x2a\x07\x0a\x01a\x12\x02\x02\x01");
+    let record = entry::Record { verdict: Some(verdict), ..Default::default() };
+    let limits = record::RecordLimits::of(&record, &entry::Batch::default());
+    assert_eq!(Vec::from_iter((0..9).filter(|position| limits.histogram_refusal_at(*position).is_some())), [2, 3]);
+}

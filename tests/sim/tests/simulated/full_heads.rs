@@ -161,6 +161,28 @@ async fn an_exploding_histogram_stays_within_the_limit_and_leaves_the_reserve_to
 }
 
 #[tokio::test(start_paused = true)]
+async fn stored_series_that_become_large_histograms_stop_growing_and_leave_the_reserve_to_others() {
+    for (series, first_value) in [(200, histogram(1, 1)), (2_000, Value::Float(1.0))] {
+        let bench = Bench::start().await;
+        assert_eq!(bench.push("us", "steady", 0..10, histogram(60, 1)).await, BTreeSet::new());
+        assert_eq!(bench.push("eu", "latency", 0..series, first_value).await, BTreeSet::new());
+        for step in 1..=31 {
+            bench.clock.sleep(Duration::from_secs(1)).await;
+            let reasons = bench.push("eu", "latency", 0..series, histogram(160, step)).await;
+            assert!(!reasons.is_empty() && reasons.iter().all(|it| it.contains("the metric latency")), "{reasons:?}");
+            assert_eq!(bench.push("us", "steady", 0..10, histogram(60, step)).await, BTreeSet::new());
+        }
+        assert_eq!(bench.push("us", "orders", 0..200, Value::Float(1.0)).await, BTreeSet::new());
+        // The heads are measured every five seconds.
+        bench.clock.sleep(Duration::from_secs(10)).await;
+        let status = bench.outsider.client.status(Duration::from_secs(10)).await.unwrap();
+        let measured = Vec::from_iter(status.nodes.iter().map(|node| node.memory_bytes));
+        assert!(measured.iter().all(|bytes| (LIMIT_BYTES / 5..LIMIT_BYTES).contains(bytes)), "{measured:?}");
+        bench.stop().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
     let bench = Bench::start().await;
     for metric in ["canceled", "deleted_after", "deleted_before", "kept"] {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::{NameHash, SERIES_BYTES};
+use crate::{NameHash, SERIES_BYTES, SampleShape, SeriesShape, charge};
 
 /// The heads have room for this many series, so 100 series are one percent.
 const LIMIT: u64 = 10_000;
@@ -26,7 +26,7 @@ const OTHER_TENANT: Sender = |_| [99, 1, 1, 1];
 fn wanted(sender: Sender, number: u64) -> Wanted {
     let [tenant, site, job, metric] = sender(number).map(NameHash);
     let leaf = Scope { tenant, site: Some(site), job: Some(job), metric: Some(metric) };
-    Wanted { leaf, charge: Charge::ORDINARY, is_report: false }
+    Wanted { leaf, charge: Charge::ORDINARY, kind: SeriesKind::Ordinary }
 }
 
 /// The heads of a node, with what its leader knows.
@@ -205,7 +205,24 @@ fn a_rollout_gets_a_third_of_the_reserve_beside_its_share() {
 #[test]
 fn within_a_record_reports_and_small_metrics_come_first() {
     let mut record = vec![wanted(METRIC, 0); 2_000];
-    record.extend([wanted(OTHER_METRIC, 0), Wanted { is_report: true, ..wanted(METRIC, 0) }]);
+    record.extend([wanted(OTHER_METRIC, 0), Wanted { kind: SeriesKind::Report, ..wanted(METRIC, 0) }]);
     let verdicts = Node::with_series(8_000).decide(&record);
     assert_eq!(verdicts[1_999..], [Err(Refusal::OverShare(record[0].leaf)), Ok(()), Ok(())]);
+}
+
+#[test]
+fn stored_series_grow_until_a_tenth_above_the_limit_and_take_no_share() {
+    let of_cells = |cells| charge(SeriesShape { samples: SampleShape::Histogram { cells }, ..SeriesShape::default() });
+    let blamed = Err(Refusal::OverShare(wanted(METRIC, 0).leaf));
+    for (what, series, from, to, expected) in [
+        ("two buckets in full heads", 10_000, of_cells(50), of_cells(52), vec![Ok(()); 3]),
+        ("floats that become histograms", 10_920, Charge::ORDINARY, of_cells(1), vec![Ok(()), Ok(()), blamed]),
+        ("many buckets above the line", 11_000, of_cells(1), of_cells(160), vec![blamed; 3]),
+        ("two buckets above the line", 11_000, of_cells(50), of_cells(52), vec![Err(Refusal::Full); 3]),
+    ] {
+        let mut node = Node::with_series(series);
+        let growing = Wanted { charge: to.rise_from(from).unwrap(), kind: SeriesKind::Growing, ..wanted(METRIC, 0) };
+        assert_eq!(node.decide(&[growing; 3]), expected, "{what}");
+        assert_eq!(node.offer(OTHER_METRIC, 300), 300, "a new pod after {what}");
+    }
 }

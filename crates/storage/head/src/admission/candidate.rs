@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use capacity::Charge;
+use capacity::{Charge, SeriesKind};
 use model::{Labels, LabelsRef, METRIC_NAME};
 use record::{LayoutDefinition, REPORT_SERIES, RecordLimits, RecordResult, ScrapeKind, ScrapeRow};
 
@@ -21,17 +21,6 @@ pub(crate) enum Origin {
     Pushed,
 }
 
-/// Which exception from the limits applies to a series.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SeriesKind {
-    /// All limits apply.
-    Ordinary,
-    /// The series reports on its target, as `up` does. It takes memory, but does not count for the limits of its tenant.
-    Report,
-    /// The series is stored in another part of its target, which has been split. No limit refuses it.
-    Continued,
-}
-
 /// A series that asks to be admitted.
 #[derive(Clone, Copy)]
 pub(crate) struct Candidate<'a> {
@@ -44,16 +33,18 @@ pub(crate) struct Candidate<'a> {
     pub(crate) position: Option<u32>,
 }
 
-/// A series of a record that the head does not have yet.
+/// A series of a record that needs memory: the head does not have the series yet, or has charged it for smaller samples.
 #[derive(Clone, Debug)]
 pub struct NewSeries {
-    /// The position of the series in the record's definition, or among the record's pushed series.
+    /// The position of the series in the record's definition, or among the record's pushed series. A growing series of a scrape has
+    /// its slot here.
     pub position: u32,
     /// All labels of the series.
     pub labels: Labels,
     /// Which exception applies to the series.
     pub kind: SeriesKind,
-    /// What the series will count against the limit of the heads, if the earlier series of its record are admitted.
+    /// What the series will count against the limit of the heads, if the earlier series of its record are admitted. A growing
+    /// series has the rise of its charge here.
     pub charge: Charge,
 }
 
@@ -102,7 +93,7 @@ pub(crate) fn admit(
     }
     let labels = series.labels();
     match series.kind(&labels, limits) {
-        SeriesKind::Report | SeriesKind::Continued => Ok(()),
+        SeriesKind::Report | SeriesKind::Continued | SeriesKind::Growing => Ok(()),
         SeriesKind::Ordinary => quota.admit(labels.borrowed(), series.origin == Origin::Scraped, limits, answer),
     }
 }

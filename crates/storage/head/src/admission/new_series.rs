@@ -3,12 +3,10 @@
 
 use std::collections::HashSet;
 
-use capacity::{SERIES_BYTES, SampleShape, SeriesShape, charge};
+use capacity::{SampleShape, SeriesShape, charge};
 use foldhash::fast::RandomState;
 use index::Index;
 use model::Labels;
-use proto::entry::Record;
-use proto::entry::record::Record as Body;
 use record::{Fingerprint, LayoutChange, PushedBatch, PushedRef, RecordLimits, ScrapeKind, ScrapeRow, StartUse};
 
 use super::candidate::{Candidate, NewSeries, Origin, candidates, slots_with_values};
@@ -17,46 +15,6 @@ use crate::encoding::sample::sample_shape;
 use crate::store::charges::shape_of_labels;
 use crate::store::series_store::SeriesStore;
 use crate::store::target::Target;
-
-/// The series whose labels are in a record. Any of them may be new.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct DefinedSeries {
-    /// The number of the series.
-    pub count: u64,
-    /// A rough estimate of their charges. It is too low for series with many labels whose values are new.
-    pub bytes: u64,
-}
-
-/// Estimates the series that a record defines, without decoding their labels.
-pub fn defined_series(record: &Record) -> DefinedSeries {
-    let (definition, histograms, histogram_count) = match &record.record {
-        Some(Body::Scrape(scrape)) => {
-            let definition = scrape.definition.as_ref().or_else(|| scrape.delta.as_ref()?.appended.as_ref());
-            (definition, &scrape.histograms, scrape.histogram_slots.len())
-        }
-        Some(Body::Samples(samples)) if samples.series.is_some() => {
-            let count = samples.histogram_counts.iter().map(|count| *count as usize).sum();
-            (samples.series.as_ref(), &samples.histograms, count)
-        }
-        _ => return DefinedSeries::default(),
-    };
-    let Some(definition) = definition.filter(|it| it.series_count > 0) else { return DefinedSeries::default() };
-    let count = u64::from(definition.series_count);
-    let label_bytes = record::defined_label_bytes(definition).max(count * SERIES_BYTES);
-    DefinedSeries { count, bytes: label_bytes.saturating_add(largest_charges(histograms, histogram_count, count)) }
-}
-
-/// The bytes that are charged for the `most` largest histograms of a column. A shard stores nothing of a malformed column.
-fn largest_charges(column: &[u8], count: usize, most: u64) -> u64 {
-    let mut histograms = Vec::new();
-    if count > chunk::MAX_ROWS || chunk::histograms::decode(column, count, &mut histograms).is_err() {
-        return 0;
-    }
-    let shapes = histograms.iter().map(|it| SeriesShape { samples: histogram_shape(it), ..SeriesShape::default() });
-    let mut charges: Vec<u64> = shapes.map(|shape| charge(shape).bytes()).collect();
-    charges.sort_unstable();
-    charges.iter().rev().take(most as usize).sum()
-}
 
 /// The series that a scrape would add to the head if no limit refused them, in the order of the scrape's definition.
 pub(crate) fn new_scraped_series(store: Option<&SeriesStore>, row: &ScrapeRow<'_>) -> Vec<NewSeries> {
@@ -67,8 +25,7 @@ pub(crate) fn new_scraped_series(store: Option<&SeriesStore>, row: &ScrapeRow<'_
         // A sender appends only series that have values.
         LayoutChange::Delta { appended, .. } => (appended, None),
     };
-    let target =
-        store.and_then(|store| store.targets[*store.by_target.get(&(row.target, row.part))? as usize].as_deref());
+    let target = store.and_then(|store| target_of(store, row));
     let found = store.zip(target).map(|(store, target)| target.members.find_defined(definition, &store.index));
     let is_new = |at: usize| {
         found.as_ref().is_none_or(|found| found[at].is_none())
@@ -83,6 +40,11 @@ pub(crate) fn new_scraped_series(store: Option<&SeriesStore>, row: &ScrapeRow<'_
     let new = candidates(definition, Origin::Scraped).enumerate().filter(|(at, _)| is_new(*at));
     new.filter_map(|(at, series)| series.to_new_series(charge(growth.add(series, samples_of(at))), &row.limits))
         .collect()
+}
+
+/// The part of a target that a row is for, if the head has it.
+pub(super) fn target_of<'a>(store: &'a SeriesStore, row: &ScrapeRow<'_>) -> Option<&'a Target> {
+    store.targets[*store.by_target.get(&(row.target, row.part))? as usize].as_deref()
 }
 
 /// The slot of the first series that a row defines. The series of a delta follow those that the delta keeps of its base.

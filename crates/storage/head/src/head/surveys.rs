@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use model::{Labels, SeriesHash, TargetId, TenantId};
-use record::{PushedBatch, ScrapeRow, StartUse};
+use record::{PushedBatch, References, ScrapeRow, StartUse};
 use ring::{SiteId, SiteLabel};
 
 use super::view::HeadView;
 use crate::admission::candidate::NewSeries;
+use crate::admission::growing_series::{growing_pushed_series, growing_scraped_series};
 use crate::admission::new_series::{new_pushed_series, new_scraped_series};
 use crate::encoding::error::SegmentError;
 use crate::select::census::{
@@ -70,6 +71,21 @@ impl HeadView {
     /// The series that pushed samples would add to the head if no limit refused them, in their order.
     pub fn new_pushed_series(&self, tenant: &TenantId, pushed: &PushedBatch, start_use: StartUse) -> Vec<NewSeries> {
         new_pushed_series(self.0.tenants.get(tenant).map(|head| &head.store), pushed, start_use)
+    }
+
+    /// The stored series whose charges the histograms of a scrape would raise, in the order of their slots.
+    pub fn growing_scraped_series(&self, tenant: &TenantId, row: &ScrapeRow<'_>) -> Vec<NewSeries> {
+        self.0.tenants.get(tenant).map_or_else(Vec::new, |head| growing_scraped_series(&head.store, row))
+    }
+
+    /// The stored series whose charges some pushed histograms would raise, in their order.
+    pub fn growing_pushed_series(
+        &self,
+        tenant: &TenantId,
+        pushed: &PushedBatch,
+        references: Option<&References>,
+    ) -> Vec<NewSeries> {
+        self.0.tenants.get(tenant).map_or_else(Vec::new, |head| growing_pushed_series(&head.store, pushed, references))
     }
 
     /// Visits about one in `stride` series of a tenant.

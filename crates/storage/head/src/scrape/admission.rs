@@ -104,6 +104,16 @@ impl Scrape<'_, '_, '_> {
         }
     }
 
+    /// Removes the histograms for which the leader has found no memory.
+    pub(super) fn refuse_histograms(&self, present: &mut Bits, answer: &mut RecordResult) {
+        for (slot, _) in &self.row.histograms {
+            if let Some(why) = self.row.limits.histogram_refusal_at(*slot) {
+                refuse(why.clone(), answer);
+                present.remove(*slot as usize);
+            }
+        }
+    }
+
     /// Notes the series whose samples in the row are old.
     pub(super) fn note_late(&mut self, layout: &Layout, present: &Bits) {
         let row = self.row;

@@ -39,6 +39,7 @@ impl Scrape<'_, '_, '_> {
         answer.lacks_series = self.loses_values(&layout);
         answer.needs_room |= answer.lacks_series && self.quota.has_expired_refusal(&self.row.limits);
         self.admit_released(&layout, &mut present, &mut answer);
+        self.refuse_histograms(&mut present, &mut answer);
         self.note_late(&layout, &present);
         if answer.lacks_series && !self.legacy.admits_whole_layouts {
             // A reference row has a value for each refused series, which would take the memory that the refusal is meant to save.

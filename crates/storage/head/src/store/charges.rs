@@ -52,6 +52,12 @@ impl Charges {
         }
     }
 
+    /// By how much a sample would raise the charge of a series; `None` if the charge covers the sample.
+    pub(crate) fn rise(&self, series: u32, samples: SampleShape) -> Option<Charge> {
+        let shape = self.large.get(&series).copied().unwrap_or_default();
+        charge(SeriesShape { samples, ..shape }).rise_from(self.of(series))
+    }
+
     /// Charges a series only for its labels until its next sample, because none of its samples is open any more.
     pub(crate) fn forget_samples(&mut self, series: u32) {
         if self.large.get(&series).is_some_and(|shape| shape.samples != SampleShape::Float) {

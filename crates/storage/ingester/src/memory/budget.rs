@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use capacity::{Fill, Growth, Line, SERIES_BYTES, Variety};
+use head::Estimate;
 use model::{NodeId, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
@@ -20,7 +21,7 @@ use super::scopes::{growth_from_proto, growth_to_proto};
 const RELIEF_MEMORY: Duration = Duration::from_secs(600);
 /// Within this time, other leaders usually learn of the series that this node has admitted.
 const REPORT_DELAY: Duration = Duration::from_secs(1);
-/// The charges of a record can exceed their [rough estimate](head::DefinedSeries) by this factor, if all values of its labels are new.
+/// The charges of a record can exceed their [rough estimate](Estimate) by this factor, if all values of its labels are new.
 const ESTIMATE_FACTOR: u64 = 8;
 
 /// Counts the memory of the heads against their limit. Cheap to clone.
@@ -48,6 +49,8 @@ struct State {
     /// The memory of the admitted series whose records are not answered yet, and the hashes of those that were decoded.
     pending_bytes: u64,
     pending_series: HashSet<u64>,
+    /// By how much the unanswered records that were not decoded can raise the charges of stored series. Usually they raise none.
+    possible_rise_bytes: u64,
     /// What the heads were going to need after the last admission.
     promised_bytes: u64,
     /// The admissions of the last [`REPORT_DELAY`], the oldest first, and their sum.
@@ -112,6 +115,7 @@ pub(crate) struct Growths {
 pub(crate) struct Reservation {
     state: Arc<Mutex<State>>,
     bytes: u64,
+    possible_rise_bytes: u64,
     series: Vec<u64>,
 }
 
@@ -119,6 +123,7 @@ impl Drop for Reservation {
     fn drop(&mut self) {
         let mut state = self.state.lock();
         state.pending_bytes -= self.bytes;
+        state.possible_rise_bytes -= self.possible_rise_bytes;
         self.series.iter().for_each(|hash| _ = state.pending_series.remove(hash));
         if state.pending_series.is_empty() {
             state.pending_series.shrink_to_fit();
@@ -229,15 +234,20 @@ impl MemoryBudget {
         self.grown.notified().await;
     }
 
-    /// Reserves memory for a record that is not decoded. Its series must fit into this leader's part of the memory below the
-    /// reserve, even if their estimate and all other reservations are too low by [`ESTIMATE_FACTOR`].
-    pub(crate) fn reserve_estimate(&self, nodes: &[NodeId], bytes: u64) -> Option<Reservation> {
-        let mut state = self.state.lock();
+    /// Reserves memory for a record that is not decoded. Its new series must fit into this leader's part of the memory below the
+    /// reserve, even if their estimate and all other reservations are too low by [`ESTIMATE_FACTOR`]. The possible rise of its stored
+    /// series must fit into this leader's part of the memory below [`Line::Overrun`].
+    pub(crate) fn reserve_estimate(&self, nodes: &[NodeId], estimate: Estimate) -> Option<Reservation> {
+        let (mut state, Estimate { new_bytes, rise_bytes }) = (self.state.lock(), estimate);
         state.expire_admissions(self.clock.now());
-        let part_bytes = state.fullest(nodes, bytes).free_bytes(Line::Reserve) / (state.other_leaders + 1);
-        let most_bytes = bytes.saturating_add(state.pending_bytes).saturating_mul(ESTIMATE_FACTOR);
-        let fits = state.loading_bytes.is_none() && most_bytes <= part_bytes.saturating_sub(state.recent_bytes);
-        fits.then(|| self.reservation(&mut state, bytes, Vec::new()))
+        let fill = state.fullest(nodes, new_bytes.max(rise_bytes));
+        let part_bytes = |line: Line| fill.free_bytes(line) / (state.other_leaders + 1);
+        let most_bytes = new_bytes.saturating_add(state.pending_bytes).saturating_mul(ESTIMATE_FACTOR);
+        let do_new_series_fit = new_bytes == 0
+            || state.loading_bytes.is_none()
+                && most_bytes <= part_bytes(Line::Reserve).saturating_sub(state.recent_bytes);
+        let does_rise_fit = rise_bytes == 0 || rise_bytes + state.possible_rise_bytes <= part_bytes(Line::Overrun);
+        (do_new_series_fit && does_rise_fit).then(|| self.reservation(&mut state, estimate, Vec::new()))
     }
 
     /// Until when this leader must admit nothing, because it has used up its part of the free memory, and the other leaders may not
@@ -261,7 +271,7 @@ impl MemoryBudget {
     /// Reserves memory for the series with some hashes. `growth` is their part in the reserve.
     pub(crate) fn reserve(&self, series: Vec<u64>, bytes: u64, growth: &Growth) -> Reservation {
         let mut state = self.state.lock();
-        let reservation = self.reservation(&mut state, bytes, series);
+        let reservation = self.reservation(&mut state, Estimate { new_bytes: bytes, rise_bytes: 0 }, series);
         state.loading_bytes = state.loading_bytes.map(|former_bytes| former_bytes.saturating_add(bytes));
         if growth.total_bytes() > 0 {
             state.growth.extend(growth.iter());
@@ -271,7 +281,9 @@ impl MemoryBudget {
         reservation
     }
 
-    fn reservation(&self, state: &mut State, bytes: u64, series: Vec<u64>) -> Reservation {
+    fn reservation(&self, state: &mut State, estimate: Estimate, series: Vec<u64>) -> Reservation {
+        let Estimate { new_bytes: bytes, rise_bytes: possible_rise_bytes } = estimate;
+        state.possible_rise_bytes += possible_rise_bytes;
         state.promised_bytes = state.promised_fill().with(bytes).needed_bytes;
         state.pending_bytes += bytes;
         state.pending_series.extend(&series);
@@ -279,7 +291,7 @@ impl MemoryBudget {
             state.recent.push_back(Admission { at: self.clock.now(), bytes });
             state.recent_bytes += bytes;
         }
-        Reservation { state: self.state.clone(), bytes, series }
+        Reservation { state: self.state.clone(), bytes, possible_rise_bytes, series }
     }
 
     /// Notes that a shard with replicas on some nodes has refused series, so that it asks for them when there is more room.

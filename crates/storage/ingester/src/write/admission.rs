@@ -1,13 +1,14 @@
 //! The leader of a shard decides which new series of a record get memory: docs/adr/0027-label-explosions.md.
 //!
 //! While memory is plentiful, the leader only estimates the series that a record defines. Otherwise it decodes the record, and lets
-//! [`capacity::admit`] decide on each series that the head lacks. The refused series go into the verdict of the record, so that all
-//! replicas refuse the same. Samples of series that the head has are never refused here.
+//! [`capacity::admit`] decide on each series that needs memory. The refused series go into the verdict of the record, so that all
+//! replicas refuse the same. Of the series that the head has, only histograms that outgrow their charge can be refused here.
 
 mod offer;
 
 use std::collections::VecDeque;
 
+use head::Estimate;
 use model::NodeId;
 use proto::entry::Record;
 use proto::entry::record::Record as Body;
@@ -48,7 +49,7 @@ pub(crate) struct Admission<'a> {
     replica: &'a Replica,
     /// Why this node refuses all new series.
     refusal_of_node: Option<String>,
-    /// The nodes that have the replicas of the shard. Most requests define no series, and need no lookup of these nodes.
+    /// The nodes that have the replicas of the shard. Most requests ask for no memory, and need no lookup of these nodes.
     nodes: Option<Vec<NodeId>>,
     parents: Parents<'a>,
 }
@@ -98,20 +99,23 @@ impl<'a> Admission<'a> {
             record.verdict.get_or_insert_default().limits = Some(limits);
             continued = Some(series);
         }
+        let mut estimate = head::estimate(record);
+        if estimate.rise_bytes > 0 && replicas.feature_level() < record::HISTOGRAM_REFUSALS {
+            estimate.rise_bytes = 0;
+        }
         // All new series are refused if an overloaded receiver asks for that, or if this node lacks disk or process memory.
         let is_postponed = matches!(&record.record, Some(Body::Samples(samples)) if samples.postpone_new_series);
         if let Some(why) = if is_postponed { Some(record::POSTPONED) } else { self.refusal_of_node.as_deref() } {
             record.verdict.get_or_insert_default().refuse_new_series = why.to_owned();
-            return Ok(None);
+            estimate.new_bytes = 0;
         }
-        let defined = head::defined_series(record);
-        if defined.count == 0 {
+        if estimate == Estimate::default() {
             return Ok(None);
         }
         // Every replica stores the series, so the fullest of their nodes decides.
         let nodes = self.nodes.get_or_insert_with(|| replicas.nodes_of(replica.shard));
         // If the series fit even if all of them are new, the record need not be decoded.
-        if let Some(reservation) = replicas.budget().reserve_estimate(nodes, defined.bytes) {
+        if let Some(reservation) = replicas.budget().reserve_estimate(nodes, estimate) {
             return Ok(Some(reservation));
         }
         let continued = match continued {

@@ -6,7 +6,7 @@ use head::{Head, HeadLimits};
 use model::{Histogram, Labels, Span, TenantId, Value};
 use proto::entry::record::Record as Body;
 use proto::entry::{self, Shipped};
-use record::{LayoutChange, LayoutDefinition, PushOptions, PushedBatch, ScrapeRow};
+use record::{LayoutChange, LayoutDefinition, PushOptions, PushedBatch, RecordLimits, ScrapeRow};
 
 use crate::scrapes::support::{reloaded, row_of};
 
@@ -126,7 +126,41 @@ fn the_rough_estimate_of_a_record_has_a_histogram_for_each_defined_series_at_mos
             ..entry::Scrape::default()
         };
         let record = entry::Record { record: Some(Body::Scrape(scrape)), ..entry::Record::default() };
-        head::defined_series(&record).bytes / capacity::SERIES_BYTES
+        let estimate = head::estimate(&record);
+        assert_eq!(estimate.rise_bytes, (LARGE_UNITS + 2 * SMALL_UNITS) * capacity::SERIES_BYTES);
+        estimate.new_bytes / capacity::SERIES_BYTES
     };
     assert_eq!([0, 1, 5].map(estimated_units), [0, 1 + LARGE_UNITS, 5 + LARGE_UNITS + 2 * SMALL_UNITS]);
+}
+
+#[test]
+fn the_leader_finds_the_growing_series_of_a_scrape_by_their_slots() {
+    let mut head = Head::new(HeadLimits::default());
+    scrape(&mut head, 1000, Some(10));
+    let (row, layout) = (zeros(101), definition(0..101).hash());
+    let growing = |change| {
+        let histograms = vec![(0, histogram(10)), (1, histogram(20)), (2, histogram(40)), (100, histogram(40))];
+        let row = ScrapeRow { change, layout, histograms, ..row_of(2000, definition(0..0), &row) };
+        let found = head.view().growing_scraped_series(&TenantId::default(), &row);
+        Vec::from_iter(
+            found.into_iter().map(|series| (series.position, series.labels, u64::from(series.charge.units()))),
+        )
+    };
+    let expected = [(0, labels(0), SMALL_UNITS - 1), (2, labels(2), 1), (100, labels(100), 1)];
+    assert_eq!(growing(LayoutChange::Known), expected);
+    assert_eq!(growing(LayoutChange::Defined(definition(0..101))), expected);
+    let delta = LayoutChange::Delta { base: layout, removed: vec![0], appended: definition(200..201) };
+    assert_eq!(growing(delta), [(2, labels(3), 1)], "the last slot has a new series");
+}
+
+#[test]
+fn a_refused_histogram_of_a_scrape_is_not_stored_and_raises_no_charge() {
+    let mut head = Head::new(HeadLimits::default());
+    scrape(&mut head, 1000, Some(10));
+    let (row, histograms) = (zeros(101), (1..=100).map(|slot| (slot, histogram(40))).collect());
+    let limits = RecordLimits { histogram_refusals: vec![("full".into(), (11..=100).collect())], ..Default::default() };
+    let row = ScrapeRow { histograms, limits, ..row_of(2000, definition(0..101), &row) };
+    let answer = head.append_scrape(&TenantId::default(), &row);
+    assert_eq!((answer.stored, answer.refused_series, answer.reason.as_deref()), (11, 90, Some("full")));
+    assert_eq!(head.charged_units(), 1 + 10 * LARGE_UNITS + 90 * SMALL_UNITS);
 }

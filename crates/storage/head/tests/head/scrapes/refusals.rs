@@ -1,6 +1,7 @@
 //! Series that the leader has refused for lack of memory, and series without values.
 
-use head::{Head, HeadLimits, MemoryUse, SeriesKind};
+use capacity::SeriesKind;
+use head::{Head, HeadLimits, MemoryUse};
 use model::{Labels, TenantId};
 use record::{LayoutChange, LayoutDefinition, Outcome, RecordLimits, RecordResult, SINGLE_REFUSALS, ScrapeRow};
 

@@ -55,11 +55,24 @@ async fn the_heads_need_the_larger_of_their_charges_and_their_measurement() {
 #[tokio::test]
 async fn rough_estimates_get_only_a_part_of_the_free_memory_at_once() {
     let (budget, _series) = budget(1000);
-    let estimate = |count: u64| budget.reserve_estimate(&[], count * SERIES_BYTES);
+    let estimate =
+        |count: u64| budget.reserve_estimate(&[], Estimate { new_bytes: count * SERIES_BYTES, rise_bytes: 0 });
     let first = estimate(60).unwrap();
     assert!(estimate(40).is_none() && estimate(30).is_some());
     drop(first);
     assert!(estimate(100).is_some());
+}
+
+#[tokio::test]
+async fn histograms_that_could_overrun_the_heads_together_are_decoded() {
+    let (budget, series) = budget(1000);
+    series.store(900, Ordering::Relaxed);
+    let estimate = |count| budget.reserve_estimate(&[], Estimate { new_bytes: 0, rise_bytes: count * SERIES_BYTES });
+    let first = estimate(150).unwrap();
+    assert!(estimate(51).is_none() && estimate(50).is_some());
+    assert_eq!(needed_series(&budget, &[]), 900, "most histograms raise no charge");
+    drop(first);
+    assert!(estimate(200).is_some());
 }
 
 #[tokio::test]

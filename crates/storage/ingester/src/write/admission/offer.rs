@@ -1,14 +1,14 @@
-//! Decides on each new series of a record that may not fit below the reserve.
+//! Decides on each new or growing series of a record that may not fit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use capacity::{Decision, Fill, Growth, Line, Refusal, Wanted};
-use head::{HeadView, NewSeries, SeriesKind};
+use capacity::{Decision, Fill, Growth, Line, Refusal, SeriesKind, Wanted};
+use head::{HeadView, NewSeries};
 use model::{NodeId, SeriesHash, TenantId};
 use proto::entry::record::Record as Body;
-use proto::entry::{self, Record};
+use proto::entry::{Record, Verdict};
 use record::{RecordLimits, ScrapeRow};
 use simd::xxhash::{xxh3_64, xxh3_64_with_seed};
 use stdx::Instant;
@@ -32,13 +32,13 @@ pub(super) struct Paused {
     pub(super) until: Instant,
 }
 
-/// A new series that a limit may refuse.
+/// A series that a limit may refuse.
 struct Offered {
     series: NewSeries,
     hash: u64,
 }
 
-/// The new series of one record.
+/// The series of one record that need memory.
 struct Offer {
     tenant: TenantId,
     series: Vec<Offered>,
@@ -93,9 +93,9 @@ pub(super) async fn admit_series(
         }
         (reservation, offer.explain(&mut turn, &heads, fill, &verdicts))
     };
-    let (reservation, refusals) = pool.run(decide).await;
-    if !refusals.is_empty() {
-        record.verdict.get_or_insert_default().refusals = refusals;
+    let (reservation, Verdict { refusals, histogram_refusals, .. }) = pool.run(decide).await;
+    if !refusals.is_empty() || !histogram_refusals.is_empty() {
+        record.verdict = Some(Verdict { refusals, histogram_refusals, ..record.verdict.take().unwrap_or_default() });
     }
     Ok(Some(reservation))
 }
@@ -118,7 +118,7 @@ fn recent_survey(reports: &Reports, heads: &Heads) -> Arc<Survey> {
 }
 
 impl Offer {
-    /// Finds the series that a record would add to a head. A malformed record adds none, and its shard tells the sender why.
+    /// Finds the series that a record would add to a head or make grow. A malformed record has none, and its shard tells the sender why.
     fn new(view: HeadView, tenant: TenantId, record: &Record, continued: Vec<u64>, feature_level: u32) -> Self {
         let mut interval = Duration::ZERO;
         let found = match &record.record {
@@ -126,14 +126,26 @@ impl Offer {
                 interval = Duration::from_millis(row.interval_ms.unsigned_abs());
                 let continued = continued.into_iter().map(SeriesHash).collect();
                 let limits = RecordLimits { continued, ..RecordLimits::default() };
-                view.new_scraped_series(&tenant, &ScrapeRow { limits, ..row })
+                let row = ScrapeRow { limits, ..row };
+                [view.new_scraped_series(&tenant, &row), view.growing_scraped_series(&tenant, &row)]
             }),
-            Some(Body::Samples(samples)) => record::decode_samples(samples)
-                .map(|pushed| view.new_pushed_series(&tenant, &pushed, samples.start_use())),
-            _ => Ok(Vec::new()),
+            Some(Body::Samples(samples)) => record::decode_samples(samples).and_then(|pushed| {
+                let references = samples.references.as_ref().map(record::decode_references).transpose()?;
+                Ok([
+                    view.new_pushed_series(&tenant, &pushed, samples.start_use()),
+                    view.growing_pushed_series(&tenant, &pushed, references.as_ref()),
+                ])
+            }),
+            _ => Ok(Default::default()),
+        };
+        let may_add_series = record.verdict.as_ref().is_none_or(|verdict| verdict.refuse_new_series.is_empty());
+        let is_open = |series: &NewSeries| match series.kind {
+            SeriesKind::Ordinary | SeriesKind::Report => may_add_series,
+            SeriesKind::Continued => false,
+            SeriesKind::Growing => feature_level >= record::HISTOGRAM_REFUSALS,
         };
         let seed = xxh3_64(tenant.as_str().as_bytes());
-        let refusable = found.unwrap_or_default().into_iter().filter(|series| series.kind != SeriesKind::Continued);
+        let refusable = found.unwrap_or_default().into_iter().flatten().filter(is_open);
         let with_hash =
             |series: NewSeries| Offered { hash: xxh3_64_with_seed(series.labels.canonical_bytes(), seed), series };
         Self {
@@ -154,11 +166,8 @@ impl Offer {
         };
         let all_series = || self.series.iter().map(|offered| &offered.series);
         let with_leaves = all_series().zip(leaves.of(all_series().map(|series| &series.labels), &turn.new_names));
-        let wanted = Vec::from_iter(with_leaves.map(|(series, leaf)| Wanted {
-            leaf,
-            charge: series.charge,
-            is_report: series.kind == SeriesKind::Report,
-        }));
+        let wanted =
+            Vec::from_iter(with_leaves.map(|(series, leaf)| Wanted { leaf, charge: series.charge, kind: series.kind }));
         let (Growths { own, of_others }, Survey { replaced, variety, .. }) = (growths, survey);
         let mut heads =
             capacity::Heads { fill, own_growth: own, others_growth: of_others, replaced, variety: *variety };
@@ -176,13 +185,7 @@ impl Offer {
     }
 
     /// Notes the refused series for the diagnosis, and returns their positions with the reasons.
-    fn explain(
-        &self,
-        turn: &mut Turn,
-        heads: &Heads,
-        fill: Fill,
-        verdicts: &[Result<(), Refusal>],
-    ) -> Vec<entry::Refusal> {
+    fn explain(&self, turn: &mut Turn, heads: &Heads, fill: Fill, verdicts: &[Result<(), Refusal>]) -> Verdict {
         let mut by_cause = BTreeMap::<Refusal, Vec<&Offered>>::new();
         for (offered, verdict) in self.series.iter().zip(verdicts) {
             if let Err(cause) = verdict {
@@ -193,17 +196,26 @@ impl Offer {
         let example = |series: &NewSeries| Example {
             tenant: self.tenant.clone(),
             labels: series.labels.clone(),
-            new_labels: Vec::from_iter(
-                self.view.labels_with_new_values(&self.tenant, &series.labels).into_iter().map(str::to_owned),
-            ),
+            new_labels: match series.kind {
+                SeriesKind::Growing => Vec::new(),
+                _ => {
+                    self.view.labels_with_new_values(&self.tenant, &series.labels).into_iter().map(Into::into).collect()
+                }
+            },
             charge: series.charge,
             expires_at: heads.seen_at + self.repeat_time + REPORT_MARGIN,
         };
-        let encode = |(cause, refused): (Refusal, Vec<&Offered>)| {
+        let mut verdict = Verdict::default();
+        for (cause, refused) in by_cause {
             let examples = refused.iter().map(|offered| (offered.hash, || example(&offered.series)));
             let reason = turn.refused.add(cause, examples, fill, &site_label);
-            record::encode_refusal(reason, &Vec::from_iter(refused.iter().map(|offered| offered.series.position)))
-        };
-        by_cause.into_iter().map(encode).collect()
+            let (growing, new): (Vec<_>, Vec<_>) =
+                refused.iter().map(|offered| &offered.series).partition(|series| series.kind == SeriesKind::Growing);
+            for (list, series) in [(&mut verdict.refusals, new), (&mut verdict.histogram_refusals, growing)] {
+                let positions = Vec::from_iter(series.iter().map(|series| series.position));
+                list.extend((!positions.is_empty()).then(|| record::encode_refusal(reason.clone(), &positions)));
+            }
+        }
+        verdict
     }
 }

@@ -1,0 +1,65 @@
+//! Finds the stored series whose histograms in a record would raise their charges. For example, a float becomes a histogram, or a
+//! histogram goes from 40 buckets to 160.
+
+use capacity::SeriesKind;
+use model::{LayoutHash, Value};
+use record::{LayoutChange, LayoutDefinition, PushedBatch, PushedRef, References, ScrapeRow};
+
+use super::candidate::NewSeries;
+use super::new_series::target_of;
+use crate::encoding::histogram::histogram_shape;
+use crate::push::lookup::{Found, find_series};
+use crate::store::members::NONE;
+use crate::store::series_store::SeriesStore;
+use crate::store::target::Target;
+
+/// The growing series of a scrape, in the order of their slots.
+pub(crate) fn growing_scraped_series(store: &SeriesStore, row: &ScrapeRow<'_>) -> Vec<NewSeries> {
+    let Some(target) = target_of(store, row).filter(|_| !row.histograms.is_empty()) else { return Vec::new() };
+    let members = members_by_slot(store, target, row).unwrap_or_default();
+    let growing = row.histograms.iter().filter_map(|(slot, histogram)| {
+        let member = members.get(*slot as usize).copied().filter(|member| *member != NONE)?;
+        let series = Some(target.members.series[member as usize]).filter(|series| *series != NONE)?;
+        let charge = store.charges.rise(series, histogram_shape(histogram))?;
+        let labels = target.members.labels(member, &store.index);
+        Some(NewSeries { position: *slot, labels, kind: SeriesKind::Growing, charge })
+    });
+    growing.collect()
+}
+
+/// The member of each slot of a row, which is `NONE` for a series that the head lacks; `None` if the head lacks the layout.
+fn members_by_slot(store: &SeriesStore, target: &Target, row: &ScrapeRow<'_>) -> Option<Vec<u32>> {
+    let of_layout = |hash: LayoutHash| Some(target.layouts.iter().find(|layout| layout.hash == hash)?.slots.to_vec());
+    let of_definition = |definition: &LayoutDefinition| -> Vec<u32> {
+        let found = target.members.find_defined(definition, &store.index);
+        found.into_iter().map(|member| member.unwrap_or(NONE)).collect()
+    };
+    match &row.change {
+        LayoutChange::Known => of_layout(row.layout),
+        LayoutChange::Defined(definition) => Some(of_definition(definition)),
+        LayoutChange::Delta { base, removed, appended } => {
+            Some([record::without_slots(of_layout(*base)?, removed), of_definition(appended)].concat())
+        }
+    }
+}
+
+/// The growing series among pushed ones, in their order.
+pub(crate) fn growing_pushed_series(
+    store: &SeriesStore,
+    pushed: &PushedBatch,
+    references: Option<&References>,
+) -> Vec<NewSeries> {
+    let pushed: Vec<PushedRef<'_>> = pushed.iter().collect();
+    let found = find_series(store, &pushed, references).unwrap_or_default();
+    let growing = (0..).zip(pushed.iter().zip(found)).filter_map(|(position, (series, found))| {
+        let shapes = series.samples.iter().filter_map(|(_, value)| match value {
+            Value::Histogram(histogram) => Some(histogram_shape(histogram)),
+            Value::Float(_) => None,
+        });
+        let (largest, Found { fingerprint, place }) = (shapes.max()?, found);
+        let place = place.or_else(|| store.find_pushed(fingerprint))?;
+        let charge = store.charges.rise(store.standalone.get(place)?.id(), largest)?;
+        Some(NewSeries { position, labels: store.labels_of_pushed(place), kind: SeriesKind::Growing, charge })
+    });
+    growing.collect()
+}
