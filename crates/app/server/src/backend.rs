@@ -2,6 +2,7 @@
 
 mod lifecycle;
 mod query;
+mod removed_rings;
 mod rules;
 mod sites;
 mod status;

@@ -17,7 +17,7 @@ mod tenants;
 pub use checks::CHECKS_OF_EDGES;
 pub use compaction::{CompactionStatus, CompactionWorker};
 pub use events::{Event, add_events};
-pub use meta::{EXPECTED, PUSHING_SITES, activity_id, forget};
+pub use meta::{EXPECTED, PUSHING_SITES, REMOVED_RINGS, activity_id, decode_removed_rings, forget};
 pub use problems::{Problem, ProcessStatus};
 pub use pushing_sites::{LATE_PUSHES, PushOutage, PushingSites};
 pub use rings::{RingReport, RingStatus, Shortfall};

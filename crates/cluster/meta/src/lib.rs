@@ -53,6 +53,7 @@ mod leader;
 mod machine;
 mod placement;
 mod refusal;
+mod removed_rings;
 mod service;
 mod time;
 
@@ -61,5 +62,6 @@ pub use expected::{EXPECTED, activity_id, forget, kind_name};
 pub use identity::{Identity, IdentityError, IdentityFile};
 pub use leader::{ChangeReplicas, GiveSlot, GiveTenant, LEASE, Leader, PlacementDelays, ShardSteps, TenantSizing};
 pub use machine::{MetaMachine, MetaView};
+pub use removed_rings::{REMOVED_RINGS, decode_removed_rings};
 pub use service::shared_state::PUSHING_SITES;
 pub use service::{FirstMembers, MetaService};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use model::{Labels, TenantId};
+use model::{Labels, TenantId, Timestamp};
 
 use super::error::BackendError;
 
@@ -30,6 +30,19 @@ pub struct SiteReports {
     /// The series on the last pages of each ring's targets that shards have refused for any reason. Ingesters may report the same
     /// series.
     pub refused_in_rings: Vec<SiteRefusal>,
+    /// The rings that were removed lately.
+    pub removed: Vec<RemovedRing>,
+}
+
+/// A named ring that an operator has removed. Its samples are kept.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RemovedRing {
+    /// Its tenant; `None` if it has not reported one.
+    pub tenant: Option<TenantId>,
+    /// The labels that it has added to its series.
+    pub labels: Labels,
+    /// The time of the removal. Later samples with these labels are from another sender.
+    pub removed_at: Timestamp,
 }
 
 /// Some refused series of a site.

@@ -57,7 +57,7 @@ impl SitesBackend for ProcessBackend {
                     senders.push(stopped);
                 }
             }
-            Ok(SiteReports { senders, refused_by_ingesters, refused_in_rings })
+            Ok(SiteReports { senders, refused_by_ingesters, refused_in_rings, removed: self.removed_rings().await })
         }
         .boxed()
     }
@@ -118,7 +118,7 @@ fn refusal_of_ring(name: &str, report: &RingReport) -> Option<SiteRefusal> {
 }
 
 /// The labels that a ring adds to its series.
-fn external_labels(name: &str, report: &RingReport) -> Labels {
+pub(super) fn external_labels(name: &str, report: &RingReport) -> Labels {
     match promql::parse_selector(&report.external_labels, &ParseOptions::default()) {
         Ok(pairs) => pairs.iter().map(|pair| (pair.name(), pair.value())).collect(),
         Err(_) if name.is_empty() => Labels::empty(),

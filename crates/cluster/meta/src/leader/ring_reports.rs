@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::ring_progress::{RingProgress, ScraperProgress};
 use super::{Extension, LEASE, Leader};
 use crate::machine::MetaView;
+use crate::removed_rings::{REMOVED_RINGS, with_removed};
 
 /// How often the reports are saved while no ring falls silent.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
@@ -121,7 +122,12 @@ impl Leader {
         }
         let view = self.group.view().await.1;
         self.sum_leases(&view);
-        if self.has_unsaved_silence(&view) {
+        let saved = view.ring_reports();
+        let removed = removed_rings(&saved, &view);
+        if !removed.is_empty() {
+            self.save_removal(&removed).await;
+        }
+        if !removed.is_empty() || self.has_unsaved_silence(&view) {
             self.observed.lock().ring_reports.saved_at = None;
         }
         if !is_due(&mut self.observed.lock().ring_reports.saved_at, now, SAVE_INTERVAL) {
@@ -129,8 +135,17 @@ impl Leader {
         }
         let named = self.ring_reports(&view).rings.into_iter().filter(|(name, _)| is_named(name));
         let reports = RingReports { rings: named.map(|(name, report)| (name, to_save(report))).collect() };
-        if reports != *view.ring_reports() {
+        if reports != *saved {
             self.try_propose(Command::RingReports(reports)).await;
+        }
+    }
+
+    /// Adds rings to the list of the removed ones, before their last reports are dropped.
+    async fn save_removal(&self, removed: &[(&String, &RingReport)]) {
+        let (version, list) = self.saved::<RingReports>(REMOVED_RINGS).await;
+        let list = with_removed(list, removed, self.time_for_shared_state());
+        if let Err(error) = self.save(REMOVED_RINGS, version, &list).await {
+            tracing::warn!(%error, "can't record the removal of a ring, so the web pages may show its site as silent");
         }
     }
 
@@ -206,6 +221,16 @@ impl Leader {
 /// Whether a ring is one of scrapers with a name. Only these are saved, so that a cluster without them writes nothing.
 pub(super) fn is_named(ring: &str) -> bool {
     !ring.is_empty() && !ring.starts_with('_')
+}
+
+/// The saved reports of the rings that had contact, and that the cluster no longer has.
+fn removed_rings<'a>(saved: &'a RingReports, view: &MetaView) -> Vec<(&'a String, &'a RingReport)> {
+    let present: BTreeSet<&str> = view.state().scrapers.rings().map(|(name, _)| name.as_str()).collect();
+    saved
+        .rings
+        .iter()
+        .filter(|(name, report)| report.contact_ms.is_some() && !present.contains(name.as_str()))
+        .collect()
 }
 
 /// The fields of a report that are saved for the next leader.

@@ -8,7 +8,7 @@ use axum::response::Response;
 
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
-use crate::backend::{SiteReports, SiteRing, SiteSender};
+use crate::backend::{RemovedRing, SiteReports, SiteRing, SiteSender};
 use crate::caller::Caller;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
@@ -21,7 +21,7 @@ pub(crate) fn routes() -> Vec<Route> {
     let summary = "List the named rings, the pushing sites that are late, and the sites with refused series.";
     vec![
         Route::of_tenant("/api/v1/status/sites", summary).applying_matchers().get(sites).returns_json(
-            "The label that names sites, each sender with its state, and the refused series of each site.",
+            "The label that names sites, each sender with its state, the refused series of each site, and the removed rings.",
         ),
     ]
 }
@@ -30,13 +30,15 @@ pub(crate) fn routes() -> Vec<Route> {
 async fn sites(State(app): State<Arc<App>>, caller: Caller) -> Result<Response, ApiError> {
     let _turn = caller.turn(&app).await?;
     let label = app.backend.site_label();
-    let mut shown = Shown { label, senders: Vec::new(), refused: Vec::new() };
+    let mut shown = Shown { label, senders: Vec::new(), refused: Vec::new(), removed: Vec::new() };
     let mut annotations = Annotations::default();
     match app.backend.site_reports(caller.tenants().cloned().collect()).await {
         Ok(reports) => {
             shown.refused = refused_sites(&caller, label, &reports);
             shown.senders = reports.senders;
             shown.senders.retain(|sender| is_visible(&caller, sender.tenant.as_ref(), &sender.labels));
+            shown.removed = reports.removed;
+            shown.removed.retain(|ring| is_visible(&caller, ring.tenant.as_ref(), &ring.labels));
         }
         Err(error) if caller.is_operator => annotations.warn(format!("{UNKNOWN}: {error}")),
         // The error may have the addresses of nodes.
@@ -68,6 +70,7 @@ struct Shown<'a> {
     label: &'a str,
     senders: Vec<SiteSender>,
     refused: Vec<RefusedSite>,
+    removed: Vec<RemovedRing>,
 }
 
 /// A site, and the number of its refused series.
@@ -82,6 +85,7 @@ impl ToJson for Shown<'_> {
             json.member("label", self.label);
             json.member("senders", &self.senders);
             json.member("refused", &self.refused);
+            json.member("removed", &self.removed);
         });
     }
 }
@@ -102,6 +106,15 @@ impl ToJson for SiteSender {
             json.member("state", self.state.as_str());
             json.member("latenessSeconds", self.lateness.map(|lateness| lateness.as_secs()));
             json.member("ring", &self.ring);
+        });
+    }
+}
+
+impl ToJson for RemovedRing {
+    fn write(&self, json: &mut Json) {
+        json.object(|json| {
+            json.member("labels", &self.labels);
+            json.member("removedMs", self.removed_at.as_ms());
         });
     }
 }

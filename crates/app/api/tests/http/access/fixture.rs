@@ -190,7 +190,10 @@ fn site_reports() -> SiteReports {
         refusal("team", &[("cluster", OWN), ("namespace", OWN)], 60),
         refusal("team", &[("cluster", HIDDEN), ("namespace", HIDDEN)], 8),
     ];
-    SiteReports { senders: site_senders(), refused_by_ingesters, refused_in_rings }
+    let remove =
+        |SiteSender { tenant, labels, .. }| api::RemovedRing { tenant, labels, removed_at: model::Timestamp(1) };
+    let removed = site_senders().into_iter().map(remove).collect();
+    SiteReports { senders: site_senders(), refused_by_ingesters, refused_in_rings, removed }
 }
 
 fn site_senders() -> Vec<SiteSender> {
