@@ -15,7 +15,10 @@ pub(crate) fn problem_of(activity: &Activity) -> (Check, String) {
                  all earlier samples. Bring those disks back, or adopt what was shipped with `ringwood ctl recover bucket`"
             ),
         ),
-        ActivityKind::Role => (Check::RoleMissing, format!("No {name} runs any more, so {}", effect_of(name))),
+        ActivityKind::Role => (
+            Check::RoleMissing,
+            format!("No {name} runs any more, so {}. Start a process with --role={name}", effect_of(name)),
+        ),
         ActivityKind::Job => {
             (Check::WorkMissing, format!("Job {name} of {ring} delivers no samples any more: {error}"))
         }
@@ -35,7 +38,14 @@ pub(crate) fn problem_of(activity: &Activity) -> (Check, String) {
             (Check::WorkMissing, format!("The rules of {name} are gone: {error}"))
         }
     };
-    (check, format!("{text}. If that is intended, run `ringwood ctl forget {}`.", quoted(&activity_id(activity))))
+    let intended = if check == Check::RoleMissing { "If none is needed" } else { "If that is intended" };
+    (check, format!("{text}. {intended}, run `ringwood ctl forget {}`.", quoted(&activity_id(activity))))
+}
+
+/// The text of the problem that no gateway runs, if the gateways are among the missing activities.
+pub(crate) fn missing_gateway(missing: &[Activity]) -> Option<String> {
+    let gateway = missing.iter().find(|it| it.kind() == ActivityKind::Role && it.name == "gateway")?;
+    Some(problem_of(gateway).1)
 }
 
 fn effect_of(role: &str) -> &'static str {

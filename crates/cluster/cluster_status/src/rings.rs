@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use proto::health::Activity;
 use serde::{Deserialize, Serialize};
 
+use crate::missing::missing_gateway;
 use crate::status::ScraperStatus;
 
 /// A ring: scrapers that share a configuration and a network.
@@ -110,18 +112,22 @@ pub(crate) fn rings_of(names: impl Iterator<Item = String>, scrapers: &[ScraperS
     rings.into_values().collect()
 }
 
-/// Warnings about rings: each is a sentence that says what to do.
-pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus]) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for ring in rings.iter().filter(|ring| !ring.name.is_empty() && ring.scrapers == 0) {
-        let name = &ring.name;
-        warnings.push(format!(
-            "{} has no scraper in contact, so its samples do not arrive: it is cut off or stopped; run \
-             `ringwood ctl remove-ring {name}` if it was stopped for good, or `ringwood ctl clusters remove {name}` \
-             to revoke it, too",
-            shown(name)
-        ));
-    }
+/// A warning for each named ring without a scraper.
+fn silences_of(rings: &[RingStatus]) -> Vec<String> {
+    let warning = |RingStatus { name, .. }: &RingStatus| {
+        format!(
+            "ring {name} has no scraper in contact, so its samples do not arrive: check the gateway, the link and the \
+             scrapers; run `ringwood ctl remove-ring {name}` if the ring was stopped for good, or \
+             `ringwood ctl clusters remove {name}` to revoke it, too"
+        )
+    };
+    rings.iter().filter(|ring| !ring.name.is_empty() && ring.scrapers == 0).map(warning).collect()
+}
+
+/// Warnings about rings: each is a sentence that says what to do. `missing` is what has worked in the cluster, and has stopped.
+pub(crate) fn warnings_of(rings: &[RingStatus], scrapers: &[ScraperStatus], missing: &[Activity]) -> Vec<String> {
+    // Without a gateway, the silence of a ring says nothing about its site.
+    let mut warnings = missing_gateway(missing).map_or_else(|| silences_of(rings), |warning| vec![warning]);
     for ring in rings {
         let shortfall = ring.last_report.as_ref().and_then(|report| report.shortfall);
         warnings.extend(shortfall.map(|rates| format!("{} {rates}: give it a faster link", shown(&ring.name))));
@@ -173,6 +179,8 @@ fn shown(ring: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use proto::health::ActivityKind;
+
     use super::*;
 
     fn scraper(ring: &str, name: &str, labels: &str, discovered: u32) -> ScraperStatus {
@@ -189,7 +197,7 @@ mod tests {
     }
 
     fn warnings(scrapers: &[ScraperStatus], names: &[&str]) -> Vec<String> {
-        warnings_of(&rings_of(names.iter().map(|name| (*name).to_owned()), scrapers), scrapers)
+        warnings_of(&rings_of(names.iter().map(|name| (*name).to_owned()), scrapers), scrapers, &[])
     }
 
     #[test]
@@ -204,6 +212,19 @@ mod tests {
         assert_eq!(warnings(&scrapers, &["", "east", "west"]), Vec::<String>::new());
         let rings = rings_of(std::iter::empty(), &scrapers);
         assert_eq!((rings[1].scrapers, rings[1].targets, rings.len()), (2, 10, 3));
+    }
+
+    #[test]
+    fn a_missing_gateway_replaces_the_warnings_about_silent_rings() {
+        let rings = rings_of(["east", "west"].map(str::to_owned).into_iter(), &[]);
+        let without = |role: &str| {
+            let missing = Activity { kind: ActivityKind::Role.into(), name: role.to_owned(), ..Activity::default() };
+            warnings_of(&rings, &[], &[missing])
+        };
+        let expected = "No gateway runs any more, so no edge site can deliver. Start a process with --role=gateway. \
+                        If none is needed, run `ringwood ctl forget role/gateway`.";
+        assert_eq!(without("gateway"), [expected]);
+        assert_eq!(without("ruler").len(), 2);
     }
 
     #[test]

@@ -277,7 +277,7 @@ impl From<&StatusReply> for ClusterStatus {
             feature_level: reply.feature_level,
             supported_level: reply.supported_level,
             raised_in_ms: reply.raised_in_ms,
-            warnings: [history_warnings.clone(), warnings_of(&active, &scrapers)].concat(),
+            warnings: [history_warnings.clone(), warnings_of(&active, &scrapers, &findings.missing)].concat(),
             history_warnings,
             problems: None,
             seen: Vec::new(),
