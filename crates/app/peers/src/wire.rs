@@ -90,7 +90,7 @@ impl Wire for Targets {
             dropped: Wire::from_wire(message.dropped)?,
             dropped_counts: message.dropped_counts,
             warnings: message.warnings,
-            silent_scrapers: Vec::new(),
+            ..Self::default()
         })
     }
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::HOUR_S;
 use super::centre::{Centre, succeeded};
 use crate::cluster::{TIMEOUT, wait_until};
-use crate::http::{get, get_json};
+use crate::http::{get, get_json, get_with};
 
 #[test]
 fn two_sites_have_their_own_rules_for_a_pool_with_one_name() {
@@ -28,6 +28,21 @@ fn two_sites_have_their_own_rules_for_a_pool_with_one_name() {
     });
     let rings: Vec<&Value> = processes::list(&dropped["droppedTargets"]).iter().map(|target| &target["ring"]).collect();
     assert_eq!(rings, ["east", "west"]);
+    assert_eq!(dropped["droppedTargetCountsByRing"], json!({"east": {"app": 1}, "west": {"app": 1}}));
+
+    // The centre has no pool of its own, and the pool of the sites has no active target.
+    assert_eq!(data("scrape_pools")["scrapePools"], json!(["app"]));
+    for path in [
+        "scrape_pools",
+        "scrape_pools/config?scrapePool=app&ring=east",
+        "targets?owners=true",
+        "targets/metadata",
+        "targets/relabel_steps?scrapePool=app&ring=east&labels=%7B%7D",
+    ] {
+        let path = format!("/api/v1/{path}");
+        let of_tenant = get_with(([127, 0, 0, 1], centre.web).into(), &path, &[("X-Scope-OrgID", "anonymous")]);
+        assert_eq!(of_tenant, get(centre.web, &path), "{path}");
+    }
 
     for ring in ["east", "west"] {
         let step = data(&format!("targets/relabel_steps?scrapePool=app&ring={ring}&labels=%7B%7D"))["steps"][0].take();

@@ -33,7 +33,8 @@ pub trait TargetsBackend {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    /// The names of the scrape pools of a tenant, in any order.
+    /// The names of the scrape pools of a tenant in all rings, in any order. Without a tenant: those of the default tenant, and all
+    /// pools of this process.
     fn scrape_pools<'a>(&'a self, tenant: Option<&'a TenantId>) -> BoxFuture<'a, Result<Vec<String>, QueryError>>;
 
     /// The configuration of a scrape pool; `None` if there is no such pool, or if the pool also has targets of another tenant.
@@ -84,8 +85,11 @@ pub struct Targets {
     pub active: Vec<ActiveTarget>,
     /// The dropped targets that are still remembered, sorted by pool; empty if they were not requested.
     pub dropped: Vec<DroppedTarget>,
-    /// The number of dropped targets by pool; empty if they were not requested.
+    /// The number of dropped targets of each pool of the tenant. Scrapers of release 0.6.0 omit it unless dropped targets were
+    /// requested.
     pub dropped_counts: BTreeMap<String, u64>,
+    /// The same numbers for each ring; empty in the reply of a scraper, whose caller knows the ring.
+    pub dropped_counts_by_ring: BTreeMap<String, BTreeMap<String, u64>>,
     /// Why some targets of the tenant may be missing.
     pub warnings: Vec<String>,
     /// Which scrapers and rings did not answer. They may be those of other tenants, so only operators see this.
@@ -192,6 +196,16 @@ pub struct TargetMetadata {
     pub metric: Box<str>,
     /// The metadata.
     pub metadata: Metadata,
+}
+
+impl Targets {
+    /// Adds the numbers of dropped targets that a ring has in its pools.
+    pub fn add_dropped_counts(&mut self, ring: &str, counts: BTreeMap<String, u64>) {
+        for (pool, count) in counts {
+            *self.dropped_counts.entry(pool.clone()).or_default() += count;
+            *self.dropped_counts_by_ring.entry(ring.to_owned()).or_default().entry(pool).or_default() += count;
+        }
+    }
 }
 
 impl TargetStates {

@@ -3,7 +3,7 @@
 pub(crate) mod gateway;
 mod relabel_steps;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -28,7 +28,10 @@ const SILENT_SCRAPERS: &str = "some scrapers did not answer, so targets may be m
 pub(crate) fn routes() -> Vec<Route> {
     let state = Parameter::text("state", "The target state: active, dropped or any.");
     let pool = Parameter::text("scrapePool", "The name of a scrape pool.");
-    let owners = Parameter::boolean("owners", "Whether to include the ring and the scraper of each target.");
+    let owners = Parameter::boolean(
+        "owners",
+        "Whether to include the ring and the scraper of each target, and `droppedTargetCountsByRing`.",
+    );
     let ring =
         Parameter::text("ring", "The ring of scrapers that has the pool; empty for the default ring. Without it: any.")
             .extension();
@@ -80,8 +83,8 @@ async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Re
             active.chain(found.dropped.iter().map(|it| size_of_val(it) + it.discovered_labels.size_bytes())).sum();
         targets.active.extend(found.active);
         targets.dropped.extend(found.dropped);
-        for (pool, count) in found.dropped_counts {
-            *targets.dropped_counts.entry(pool).or_default() += count;
+        for (ring, counts) in found.dropped_counts_by_ring {
+            targets.add_dropped_counts(&ring, counts);
         }
         warnings.extend(found.warnings);
         match caller.is_operator {
@@ -96,6 +99,7 @@ async fn list(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Re
     if !params.is_set("owners")? {
         targets.active.iter_mut().for_each(|target| target.owner = None);
         targets.dropped.iter_mut().for_each(|target| target.ring = None);
+        targets.dropped_counts_by_ring.clear();
     }
     let mut annotations = Annotations::default();
     warnings.into_iter().for_each(|warning| annotations.warn(warning));
@@ -172,13 +176,24 @@ impl ToJson for Shown {
             if !self.states.has_dropped() {
                 return json.raw("null");
             }
-            json.open_object();
-            for (pool, count) in &self.targets.dropped_counts {
-                json.key_text(pool).integer(*count);
+            write_counts(json, &self.targets.dropped_counts);
+            if !self.targets.dropped_counts_by_ring.is_empty() {
+                json.key("droppedTargetCountsByRing").open_object();
+                for (ring, counts) in &self.targets.dropped_counts_by_ring {
+                    write_counts(json.key_text(ring), counts);
+                }
+                json.close_object();
             }
-            json.close_object();
         });
     }
+}
+
+fn write_counts(json: &mut Json, by_pool: &BTreeMap<String, u64>) {
+    json.open_object();
+    for (pool, count) in by_pool {
+        json.key_text(pool).integer(*count);
+    }
+    json.close_object();
 }
 
 impl ToJson for ActiveTarget {

@@ -34,12 +34,8 @@ fn server() -> Server {
         ("a".into(), BTreeSet::from([metadata(MetricType::Counter, "A."), metadata(MetricType::Gauge, "B.")])),
         ("b".into(), BTreeSet::from([metadata(MetricType::Unknown, "")])),
     ]);
-    let targets = Targets {
-        active: vec![new, scraped],
-        dropped: vec![dropped],
-        dropped_counts: BTreeMap::from([("p".to_owned(), 1)]),
-        ..Targets::default()
-    };
+    let mut targets = Targets { active: vec![new, scraped], dropped: vec![dropped], ..Targets::default() };
+    targets.add_dropped_counts("east", BTreeMap::from([("p".to_owned(), 1)]));
     Server::new(Process { targets, metadata, ..Process::default() }, ApiConfig::default())
 }
 
@@ -53,6 +49,12 @@ fn targets_are_shown_by_state_and_pool() {
         ("state=active&scrapePool=p", down.to_owned(), "", "null"),
         ("", format!("{new},{down}"), dropped, r#"{"p":1}"#),
         ("state=DROPPED", String::new(), dropped, r#"{"p":1}"#),
+        (
+            "state=dropped&owners=true",
+            String::new(),
+            dropped,
+            r#"{"p":1},"droppedTargetCountsByRing":{"east":{"p":1}}"#,
+        ),
         ("state=other", String::new(), "", "null"),
     ] {
         let expected =

@@ -26,7 +26,7 @@ pub(super) fn targets(body: &[u8]) -> Result<Targets, PeerError> {
         dropped: data.dropped_targets,
         dropped_counts: data.dropped_target_counts.unwrap_or_default(),
         warnings,
-        silent_scrapers: Vec::new(),
+        ..Targets::default()
     })
 }
 

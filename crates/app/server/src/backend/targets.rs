@@ -54,9 +54,7 @@ impl TargetsBackend for ProcessBackend {
                     if !others.dropped_counts.is_empty() && listed_rings.insert(ring.clone()) {
                         let of_ring = |target| DroppedTarget { ring: Some(ring.as_str().to_owned()), ..target };
                         all.dropped.extend(others.dropped.into_iter().map(of_ring));
-                        for (pool, count) in others.dropped_counts {
-                            *all.dropped_counts.entry(pool).or_default() += count;
-                        }
+                        all.add_dropped_counts(ring.as_str(), others.dropped_counts);
                     }
                 }
             }
@@ -131,9 +129,11 @@ impl ProcessBackend {
             if states.has_active() {
                 targets.active.extend(active_of(&pool, tenant, &self.external_url, &self.scraper));
             }
-            if states.has_dropped() {
-                pools::add_dropped(pool, &self.scraper.ring, tenant, &self.flags.scrape.tenant, &mut targets);
-            }
+            pools::add_dropped(pool, &self.scraper.ring, tenant, &self.flags.scrape.tenant, &mut targets);
+        }
+        // Their numbers stay, because these also name the pools that have no active target.
+        if !states.has_dropped() {
+            targets.dropped = Vec::new();
         }
         targets
     }

@@ -252,7 +252,7 @@ fn filled() -> Process {
         scrape_pool: HIDDEN.to_owned(),
         ring: None,
     });
-    targets.dropped_counts.insert(HIDDEN.to_owned(), 1);
+    targets.add_dropped_counts(HIDDEN, [(HIDDEN.to_owned(), 1)].into());
     targets.warnings.push(HIDDEN.to_owned());
     let alerting = Some(AlertingRule { state: AlertState::Firing, alerts: Some(alerts), ..AlertingRule::default() });
     rules.push(Rule {

@@ -16,16 +16,17 @@ use crate::backend::ProcessBackend;
 const TENANT: &str = "__tenant_id__";
 
 impl ProcessBackend {
-    /// The pools that have targets of a tenant, or are configured for it alone. Without a tenant: all pools of this process.
+    /// The pools that have targets of a tenant, or are configured for it alone. Without a tenant: those of the default tenant, and
+    /// all pools of this process.
     pub(super) async fn pool_names(&self, tenant: Option<&TenantId>) -> Result<Vec<String>, QueryError> {
         let loaded = self.settings.current();
         let pools = self.pools_for(tenant);
         let configs = loaded.scrape_configs.iter().filter(|config| self.may_see(tenant, config, &pools));
         let mut names: BTreeSet<String> = configs.map(|config| config.job_name.clone()).collect();
-        if let Some(tenant) = tenant {
-            let targets = self.targets(tenant, TargetStates::Active, None, Scope::Cluster).await?;
-            names.extend(targets.active.into_iter().map(|target| target.scrape_pool));
-        }
+        let tenant = tenant.cloned().unwrap_or_default();
+        let targets = self.targets(&tenant, TargetStates::Active, None, Scope::Cluster).await?;
+        names.extend(targets.active.into_iter().map(|target| target.scrape_pool));
+        names.extend(targets.dropped_counts.into_keys());
         Ok(names.into_iter().collect())
     }
 
@@ -131,7 +132,7 @@ pub(super) fn add_dropped(
     let count = if tenant == default { dropped_count.saturating_sub(others.len()) } else { own.len() };
     let is_empty = active.is_empty() && others.is_empty();
     if count > 0 || active.iter().any(|active| active.target.tenant == *tenant) || is_empty && tenant == default {
-        targets.dropped_counts.insert(scrape_pool.clone(), count as u64);
+        targets.add_dropped_counts(ring.as_str(), [(scrape_pool.clone(), count as u64)].into());
     }
     let shown = |discovered_labels| DroppedTarget {
         discovered_labels,
