@@ -12,6 +12,7 @@ mod alerts;
 mod backfill;
 mod backup;
 mod browser;
+mod browser_fleet;
 mod buckets;
 mod careless;
 mod chaos;

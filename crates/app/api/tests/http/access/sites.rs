@@ -17,9 +17,11 @@ async fn a_sender_is_shown_to_those_who_may_read_all_its_series() {
     ] {
         let answer = fixture.send_as(user, "GET", "/api/v1/status/sites", "").await;
         let body: Value = serde_json::from_str(&answer.body).unwrap();
-        let senders = body["data"]["senders"].as_array().unwrap();
-        let sites: Vec<&str> = senders.iter().map(|sender| sender["labels"]["cluster"].as_str().unwrap()).collect();
-        assert_eq!(sites, expected, "{user}");
+        for list in ["senders", "removed"] {
+            let senders = body["data"][list].as_array().unwrap();
+            let sites: Vec<&str> = senders.iter().map(|sender| sender["labels"]["cluster"].as_str().unwrap()).collect();
+            assert_eq!(sites, expected, "{list} for {user}");
+        }
     }
 }
 
