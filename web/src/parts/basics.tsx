@@ -5,7 +5,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 
 import { allowStaleReads, offersStaleRead } from "../api/client.ts";
 import type { Labels } from "../api/types.ts";
-import { pageAddress } from "../state/location.ts";
+import { useLinkAddress } from "../state/location.ts";
 import { useSettings } from "../state/settings.ts";
 import { selectorParts } from "../text/series.ts";
 import { formatTime, readTime } from "../text/time.ts";
@@ -21,9 +21,10 @@ export function PageLink(props: {
   current?: boolean;
   children: ComponentChildren;
 }) {
+  const address = useLinkAddress(props.page, props.parameters);
   return (
     <a
-      href={pageAddress(props.page, props.parameters)}
+      href={address}
       data-page={props.page}
       class={props.class}
       title={props.title}
@@ -211,9 +212,14 @@ async function copyText(text: string): Promise<void> {
 
 /** A search field whose text applies when nothing was typed for a moment. */
 export function Filter(props: { value: string; change: (value: string) => void; placeholder: string; label?: string }) {
-  const [text, write] = useState(props.value);
+  // What was typed, until it applies.
+  const [draft, setDraft] = useState<string | null>(null);
   const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
-  useEffect(() => write(props.value), [props.value]);
+  useEffect(() => () => clearTimeout(timer.current), []);
+  const apply = (value: string): void => {
+    props.change(value);
+    setDraft(null);
+  };
   return (
     <input
       type="search"
@@ -222,12 +228,12 @@ export function Filter(props: { value: string; change: (value: string) => void; 
       spellcheck={false}
       aria-label={props.label ?? "Filter"}
       placeholder={props.placeholder}
-      value={text}
+      value={draft ?? props.value}
       onInput={(event) => {
         const { value } = event.currentTarget;
-        write(value);
+        setDraft(value);
         clearTimeout(timer.current);
-        timer.current = setTimeout(() => props.change(value), 150);
+        timer.current = setTimeout(() => apply(value), 150);
       }}
     />
   );

@@ -18,6 +18,16 @@ export function pageAddress(page: string, parameters: URLSearchParams | Record<s
   return `${root.pathname}${page}${query && "?"}${query}`;
 }
 
+/** The pages that have the filter Site. */
+const PAGES_BY_SITE: ReadonlySet<string> = new Set(["alerts", "rules", "targets", "service-discovery", "cardinality"]);
+
+/** The address for a link. It keeps the chosen site if the page has that filter, unless `parameters` has another site or an empty one. */
+export function useLinkAddress(page: string, parameters: Record<string, string> = {}): string {
+  const [chosen] = useParameter("site");
+  const { site = PAGES_BY_SITE.has(page) ? chosen : "", ...others } = parameters;
+  return pageAddress(page, site ? { site, ...others } : others);
+}
+
 export function visit(address: string): void {
   if (address === location.pathname + location.search) return;
   const before = pageName();

@@ -45,6 +45,32 @@ test("the chosen tenant is shown, and named where it has nothing", () =>
     await sees(page, "TargetDown");
   }));
 
+test("a refresh keeps the duration that is being typed", () =>
+  open("query?g0.expr=up&g0.tab=graph", async (page) => {
+    const range = page.getByLabel("Range", { exact: true });
+    await sees(page, "up{");
+    await range.fill("3");
+    await page.route("**/api/v1/alerts", (route) => route.fulfill({ json: { status: "success", data: { alerts: [] } } }));
+    await page.evaluate(() => dispatchEvent(new Event("ready")));
+    await page.getByRole("link", { name: "Alerts", exact: true }).waitFor();
+    await range.pressSequentially("h");
+    await range.press("Enter");
+    await page.waitForURL((url) => url.searchParams.get("g0.range_input") === "3h");
+  }));
+
+test("a filter that has not applied yet does not reach the next page", () =>
+  open("flags", async (page) => {
+    await sees(page, "--config.file");
+    await page.clock.install();
+    await page.clock.pauseAt(Date.now() + 60_000);
+    await page.getByRole("searchbox").fill("storage");
+    await page.getByRole("navigation").getByRole("link", { name: "Rules" }).click();
+    await page.clock.resume();
+    await page.clock.runFor(1000);
+    await sees(page, "TargetDown");
+    assert.equal(new URL(page.url()).search, "");
+  }));
+
 test("settings apply to all pages", () =>
   open("status", async (page) => {
     await page.getByRole("button", { name: "Settings" }).click();

@@ -93,6 +93,9 @@ test("the alerts of a silent site have the age of its samples, and nothing is si
     assert.equal(await page.getByText("The rule omits").count(), 0);
 
     await visit(page, "Alerts");
+    await page.getByRole("heading", { name: "Alerts", exact: true }).waitFor();
+    assert.equal(await page.getByRole("combobox", { name: "Site" }).inputValue(), "site-300");
+    await choose(page, "");
     await sees(page, "ago for the sites that are on time");
     await choose(page, "site-300");
     await page.getByRole("button", { name: "1 firing" }).waitFor();
