@@ -6,7 +6,7 @@ import { useEffect, useState } from "preact/hooks";
 import { Failure, PageLink } from "../parts/basics.tsx";
 import { followLinks, useLocation } from "../state/location.ts";
 import { DEFAULT_TENANT, useSettings } from "../state/settings.ts";
-import { Badges, useBadges } from "./badges.tsx";
+import { BadgeLinks, Badges, useBadges } from "./badges.tsx";
 import { Notices } from "./notices.tsx";
 import { ALIASES, GROUPS, PAGES } from "./pages.ts";
 import { SettingsDialog } from "./settings-dialog.tsx";
@@ -68,6 +68,7 @@ export function App() {
           </button>
           <User />
         </nav>
+        {!isOpen && <BadgeLinks badges={badges} />}
       </header>
       <main id="main" tabIndex={-1}>
         <Notices />
