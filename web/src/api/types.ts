@@ -104,7 +104,8 @@ export interface DroppedTarget {
 export interface Targets {
   activeTargets: ActiveTarget[];
   droppedTargets: DroppedTarget[];
-  droppedTargetCounts: Record<string, number>;
+  /** The number of dropped targets for each ring and pool. Absent if there is no pool that the user may see. */
+  droppedTargetCountsByRing?: Record<string, Record<string, number>>;
 }
 
 export interface RelabelStep {

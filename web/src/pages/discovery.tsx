@@ -6,22 +6,16 @@ import type { Labels, RelabelStep, Targets } from "../api/types.ts";
 import { Code, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { useGrowing } from "../parts/growing.tsx";
+import { type Discovered, discoveredOf, type Found } from "../sites/discovered.ts";
 import { useFleet } from "../sites/fleet.ts";
-import { SiteChoice } from "../sites/parts.tsx";
+import { SiteChoice, SiteRemark } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
 import { search } from "../text/filter.ts";
-import { whole } from "../text/number.ts";
+import { count, whole } from "../text/number.ts";
 import { quote } from "../text/series.ts";
 
-interface Found {
-  pool: string;
-  /** The ring of scrapers that has the pool. Different sites may have different pools with one name. */
-  ring: string | undefined;
-  discovered: Labels;
-  /** `null`: dropped. */
-  labels: Labels | null;
-}
+const UNKNOWN: Discovered = { listed: [], unlisted: 0, isKnown: false };
 
 export default function DiscoveryPage() {
   const pool = usePool();
@@ -30,25 +24,14 @@ export default function DiscoveryPage() {
   const [filter, setFilter] = useParameter("search");
   const [state, setState] = useListParameter("state", ["active", "dropped"]);
   const { answer, error, again } = useAnswer<Targets>("targets", { state: "any", owners: true, scrapePool: pool || undefined }, 30);
-  const all = useMemo((): Found[] => {
-    const { activeTargets = [], droppedTargets = [] } = answer?.data ?? {};
-    const active = activeTargets.filter((target) => !site || (target.labels[fleet.label] ?? target.ringLabels?.[fleet.label]) === site);
-    // A dropped target has no labels, so it belongs to the sites of its ring. A ring usually has the name of its site.
-    const rings = new Set([site, ...active.map((target) => target.ring)]);
-    const dropped = droppedTargets.filter((target) => !site || rings.has(target.ring));
-    return [
-      ...dropped.map((target) => ({ pool: target.scrapePool, ring: target.ring, discovered: target.discoveredLabels, labels: null })),
-      ...active.map((target) => ({ pool: target.scrapePool, ring: target.ring, discovered: target.discoveredLabels, labels: target.labels })),
-    ];
-  }, [answer, site, fleet.label]);
+  const { listed: all, unlisted, isKnown } = useMemo(() => (answer ? discoveredOf(answer.data, site, pool, fleet) : UNKNOWN), [answer, site, pool, fleet.label, fleet.sites]);
   const found = useMemo(() => {
     const wanted = all.filter((target) => state.length === 0 || state.includes(target.labels ? "active" : "dropped"));
     return search(filter, wanted, (target) => ({ texts: [target.pool], labels: { ...target.discovered, ...target.labels } }));
   }, [all, filter, state.join()]);
   const { shown, end } = useGrowing(found, site + pool + filter + state, 50);
   const dropped = all.filter((target) => target.labels === null).length;
-  // The counts are those of all sites together.
-  const counted = site ? dropped : Object.values(answer?.data.droppedTargetCounts ?? {}).reduce((a, b) => a + b, 0);
+  const hasWarnings = Boolean(answer?.warnings.length);
   return (
     <>
       <div class="controls">
@@ -56,17 +39,24 @@ export default function DiscoveryPage() {
         <SiteChoice fleet={fleet} />
         <PoolChoice />
         <Filter value={filter} change={setFilter} placeholder="Address, pod, or any label=value" />
-        <Toggles label="State" values={state} options={[["active", `${whole(all.length - dropped)} scraped`], ["dropped", `${whole(counted)} dropped`]]} change={setState} />
+        <Toggles label="State" values={state} options={[["active", `${whole(all.length - dropped)} scraped`], ["dropped", `${whole(dropped + unlisted)} dropped`]]} change={setState} />
       </div>
-      <p class="quiet">If a target is in no list, service discovery has not found it: check the pool's configuration, and the permissions of the scraper.</p>
+      {isKnown && unlisted === 0 && !hasWarnings && (
+        <p class="quiet">If a target is in no list, service discovery has not found it: check the pool's configuration, and the permissions of the scraper.</p>
+      )}
+      {unlisted > 0 && (
+        <p class="remark">
+          The list lacks {count(unlisted, "dropped target")}, because <code>keep_dropped_targets</code> limits how many each pool keeps.
+        </p>
+      )}
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      <SiteRemark site={fleet.sites.get(site)} />
       {shown.map((target) => (
         <Target key={`${target.ring} ${target.pool} ${JSON.stringify(target.discovered)}`} target={target} />
       ))}
       {end}
-      {counted > dropped && !pool && <p class="quiet">{whole(counted - dropped)} dropped targets are not listed. Choose a pool to see more.</p>}
-      {answer && found.length === 0 && (all.length || pool || site ? <NoMatch what="target" /> : <Nothing what="targets" />)}
+      {answer && found.length === 0 && (all.length || pool || site ? <NoMatch what="target" /> : !hasWarnings && <Nothing what="targets" />)}
     </>
   );
 }
@@ -92,11 +82,15 @@ function Target({ target }: { target: Found }) {
   );
 }
 
-/** The labels after each relabelling rule. The rule that drops the target is the last one. */
+/** What each relabelling rule does to a target. */
 function Steps({ target }: { target: Found }) {
   const { answer, error } = useAnswer<{ steps: RelabelStep[] }>("targets/relabel_steps", { scrapePool: target.pool, ring: target.ring, labels: JSON.stringify(target.discovered) });
   const steps = answer?.data.steps ?? [];
-  const inputs = [target.discovered, ...steps.map((step) => step.output)];
+  const outcome = (step: RelabelStep, before: RelabelStep | undefined) => {
+    // As in Prometheus, `keep` stays false for all rules after the one that drops the target.
+    if (before && !before.keep) return <span class="quiet">is not reached</span>;
+    return step.keep ? <Changes before={before?.output ?? target.discovered} after={step.output} /> : <State kind="bad">drops the target</State>;
+  };
   return (
     <div class="body">
       <Failure error={error} />
@@ -105,7 +99,7 @@ function Steps({ target }: { target: Found }) {
       <ol class="steps">
         {steps.map((step, index) => (
           <li key={index}>
-            <Code text={ruleText(step.rule)} /> {step.keep ? <Changes before={inputs[index] ?? {}} after={step.output} /> : <State kind="bad">drops the target</State>}
+            <Code text={ruleText(step.rule)} /> {outcome(step, steps[index - 1])}
           </li>
         ))}
       </ol>

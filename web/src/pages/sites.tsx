@@ -48,7 +48,7 @@ export default function SitesPage() {
         <Toggles label="State" values={states} options={offered.map((state) => [state, `${whole(number(state))} ${STATE_WORDS[state]}`])} change={setStates} />
       </div>
       <Remarks warnings={[...new Set([...fleet.warnings, ...warnings])]} />
-      {number("silent") > 0 && <p class="quiet">A silent site is cut off or stopped. Its figures are from its last contact.</p>}
+      {number("silent") > 0 && <p class="quiet">A silent site is cut off or stopped, or no gateway runs. Its figures are from its last contact.</p>}
       {rows.some((site) => site.refusedSeries !== undefined) && (
         <p class="quiet">Refused series are not stored, because a label explodes, the heads are full, or a limit is reached. Their number leads to the site's largest metrics.</p>
       )}

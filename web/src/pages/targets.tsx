@@ -2,11 +2,12 @@
 
 import { useMemo, useState } from "preact/hooks";
 
-import type { ActiveTarget, Labels, Targets } from "../api/types.ts";
+import type { ActiveTarget, Targets } from "../api/types.ts";
 import { Ago, Failure, Filter, LabelList, PageLink, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { NoMatch, Nothing, PoolChoice, Toggles, usePool } from "../parts/filters.tsx";
 import { GrowingTable, useGrowing } from "../parts/growing.tsx";
 import { PoolConfiguration } from "../parts/pool-configuration.tsx";
+import { labelsOf } from "../sites/discovered.ts";
 import { useFleet } from "../sites/fleet.ts";
 import { SiteChoice, SiteRemark } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
@@ -68,19 +69,13 @@ export default function TargetsPage() {
         <Pool key={name} name={name} {...entry} reset={filter + health} />
       ))}
       {end}
-      {answer && byPool.length === 0 && (targets.length || pool || site ? <NoMatch what="target" /> : <Nothing what="targets" />)}
+      {answer && byPool.length === 0 && (targets.length || pool || site ? <NoMatch what="target" /> : answer.warnings.length === 0 && <Nothing what="targets" />)}
     </>
   );
 }
 
-/** The labels that the series of a target get. */
-function labelsOf({ ringLabels, labels }: ActiveTarget): Labels {
-  return ringLabels ? { ...ringLabels, ...labels } : labels;
-}
-
 function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: number; shown: ActiveTarget[]; reset: string }) {
   const [isShown, show] = useState(false);
-  const [site] = useParameter("site");
   return (
     <details class="rule" open>
       <summary>
@@ -90,7 +85,7 @@ function Pool({ name, all, up, shown, reset }: { name: string; all: number; up: 
         <State kind={up === all ? "good" : "bad"}>{`${up} of ${all} up`}</State>
       </summary>
       <div class="pool-links">
-        <PageLink page="service-discovery" parameters={site ? { pool: name, site } : { pool: name }}>
+        <PageLink page="service-discovery" parameters={{ pool: name }}>
           Discovered labels
         </PageLink>
         <button type="button" class="plain" onClick={() => show(true)}>

@@ -3,6 +3,7 @@
 import type { Rule, RuleGroup } from "../api/types.ts";
 import { count, whole } from "../text/number.ts";
 import type { Fleet } from "./fleet.ts";
+import { ringsOf } from "./site.ts";
 
 /** How rulers name the file of a ring's own rules. */
 const FILE_OF_RING = /^PrometheusRule \S+ of ring (\S+)$/;
@@ -23,9 +24,7 @@ export function omissionsOf(rule: Rule): string | undefined {
 export function groupsOfSite(groups: RuleGroup[], site: string, { label, sites }: Pick<Fleet, "label" | "sites">): RuleGroup[] {
   if (!site) return groups;
   if (!label) return [];
-  const known = sites.get(site)?.rings ?? [];
-  // A user who may not see the rings gets the one with the name of the site.
-  const rings = known.length > 0 ? known.map((ring) => ring.name) : [site];
+  const rings = ringsOf(site, sites);
   const applies = (group: RuleGroup) => {
     const owner = FILE_OF_RING.exec(group.file)?.[1];
     const hasAlerts = group.rules.some((rule) => rule.type === "alerting" && rule.alerts?.length);

@@ -27,6 +27,12 @@ export interface Refusal {
   series: number;
 }
 
+/** A ring that an operator has removed lately. */
+export interface RemovedRing {
+  labels: Labels;
+  removedMs: number;
+}
+
 export interface Site {
   name: string;
   labels: Labels;
@@ -60,6 +66,22 @@ export function sampledSite(label: string, name: string, ages: ReadonlyMap<strin
   const age = ages?.get(name);
   if (age === undefined) return { ...site, state: ages ? "silent" : "unknown", latenessSeconds: null };
   return { ...site, state: age > LATE_SAMPLE_SECONDS ? "late" : "onTime", latenessSeconds: Math.max(0, Math.round(age)) };
+}
+
+/** The sites that have got no sample since their ring was removed. `newest` has the time of each site's newest sample, in seconds. */
+export function retiredSites(label: string, removed: readonly RemovedRing[], newest: ReadonlyMap<string, number>): Set<string> {
+  const retired = new Set<string>();
+  for (const { labels, removedMs } of removed) {
+    const name = labels[label];
+    if (name && (newest.get(name) ?? 0) * 1000 <= removedMs) retired.add(name);
+  }
+  return retired;
+}
+
+/** The names of the rings of a site. A user who may not see the rings gets the one with the name of the site. */
+export function ringsOf(site: string, sites: ReadonlyMap<string, Site>): string[] {
+  const known = sites.get(site)?.rings ?? [];
+  return known.length > 0 ? known.map((ring) => ring.name) : [site];
 }
 
 /**

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { AlertingRule, RuleGroup } from "../../src/api/types.ts";
+import type { AlertingRule, RuleGroup, Targets } from "../../src/api/types.ts";
+import { discoveredOf } from "../../src/sites/discovered.ts";
 import { groupsOfSite, omissionsOf } from "../../src/sites/groups.ts";
-import { reportedSites, sampledSite, type Sender, type SiteState, withRefusals } from "../../src/sites/site.ts";
+import { reportedSites, retiredSites, sampledSite, type Sender, type SiteState, withRefusals } from "../../src/sites/site.ts";
 import { withMatcher } from "../../src/text/series.ts";
 
 function ring(name: string, dc: string, state: SiteState, latenessSeconds: number): Sender {
@@ -20,6 +21,25 @@ test("a site without a report has the state of its samples", () => {
   const ages = new Map([["a", 90], ["b", 91]]);
   assert.deepEqual(["a", "b", "c"].map((name) => sampledSite("dc", name, ages).state), ["onTime", "late", "silent"]);
   assert.equal(sampledSite("dc", "a", undefined).state, "unknown");
+});
+
+test("the site of a removed ring is retired until another sender delivers for it", () => {
+  const removed = ["old", "recent", "pushing"].map((dc) => ({ labels: { dc }, removedMs: 100_000 }));
+  assert.deepEqual([...retiredSites("dc", removed, new Map([["recent", 95], ["pushing", 101]]))], ["old", "recent"]);
+});
+
+test("dropped targets belong to the site of their ring or of their label, and are counted by pool", () => {
+  const dropped = (ring: string, discoveredLabels = {}) => ({ scrapePool: "pods", ring, discoveredLabels });
+  const targets: Targets = {
+    activeTargets: [],
+    droppedTargets: [dropped("a-1"), dropped("a-1", { dc: "b" }), dropped("a-2"), dropped("b"), dropped("", { dc: "a" })],
+    droppedTargetCountsByRing: { "a-1": { pods: 10, nodes: 100 }, "a-2": { pods: 1 }, b: { pods: 1 }, "": { pods: 1 } },
+  };
+  const numbers = (site: string) => {
+    const { listed, unlisted, isKnown } = discoveredOf(targets, site, "pods", { label: "dc", sites });
+    return [listed.length, unlisted, isKnown];
+  };
+  assert.deepEqual(["", "a", "b", "pushing"].map(numbers), [[5, 8, true], [3, 8, true], [2, 0, true], [0, 0, false]]);
 });
 
 test("a site with refused series is not on time, and is listed without any sample", () => {
