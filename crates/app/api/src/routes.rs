@@ -26,7 +26,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
     ("Reads by other servers", &[read::remote_read::routes, read::federate::routes]),
     ("Writes", &[write::remote_write::routes, write::otlp::routes, write::pushgateway::routes, write::influx::routes]),
     ("Targets", &[targets::routes, targets::gateway::routes]),
-    ("Rules and alerts", &[rules::routes, rules::stored::routes, rules::alertmanager::routes]),
+    ("Rules and alerts", &[rules::routes, rules::stored::routes, rules::alertmanager::routes, rules::muting::routes]),
     (
         "Status and administration",
         &[

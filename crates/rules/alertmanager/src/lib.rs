@@ -10,6 +10,7 @@ mod renew;
 mod route;
 mod schedule;
 mod schedules;
+mod statuses;
 
 pub use client::ApiError;
 pub use delivery::deliveries;
@@ -17,3 +18,4 @@ pub use prolong::prolong_alerts;
 pub use renew::renew_silences;
 pub use schedule::{InvalidSchedule, Schedule};
 pub use schedules::{ScheduleError, Schedules};
+pub use statuses::statuses;

@@ -126,10 +126,18 @@ impl Notifier {
     /// # Errors
     /// Why none of them answers.
     pub async fn ask(&self, method: Method, path: &str, body: Bytes) -> Result<Answer, NoAnswer> {
+        self.ask_first(method, path, body).await.map(|(_, answer)| answer)
+    }
+
+    /// Like [`Self::ask`], but also returns the Alertmanager that has answered.
+    ///
+    /// # Errors
+    /// Why none of them answers.
+    pub async fn ask_first(&self, method: Method, path: &str, body: Bytes) -> Result<(Endpoint, Answer), NoAnswer> {
         let mut failures = Vec::new();
         for endpoint in self.endpoints() {
             let error = match endpoint.ask(method.clone(), path, body.clone()).await {
-                Ok(answer) => return Ok(answer),
+                Ok(answer) => return Ok((endpoint, answer)),
                 Err(error) => error,
             };
             let may_have_changed = method != Method::GET && error.may_have_arrived();

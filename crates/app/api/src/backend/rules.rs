@@ -272,6 +272,8 @@ pub enum AlertmanagerRequest<'a> {
     Forward(Method, &'a str, Bytes),
     /// What each of them does with the alert that has these labels.
     Delivery(Labels),
+    /// The labels with which these alerts of rules are sent, and the status that one Alertmanager has for them.
+    Statuses(Vec<Labels>),
     /// Lists the schedules of silences.
     Schedules,
     /// Adds a schedule in JSON.

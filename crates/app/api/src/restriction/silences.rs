@@ -34,7 +34,16 @@ pub(crate) fn is_own_schedule(matchers: &[Matcher], listed: &Value) -> bool {
 /// If it is malformed, or for alerts of others.
 pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Value>, ApiError> {
     let mut silence = read_body(body)?;
-    let mut all = matchers_of(&json!({"matchers": silence.get("matchers")}))?;
+    let all = bound_matchers(matchers, matchers_of(&json!({"matchers": silence.get("matchers")}))?)?;
+    silence.insert("matchers".to_owned(), all.iter().map(to_json).collect());
+    Ok(silence)
+}
+
+/// Adds to the matchers of a new silence those matchers of the user that they lack.
+///
+/// # Errors
+/// If they all match the empty string, or are for alerts of others.
+pub(crate) fn bound_matchers(matchers: &[Matcher], mut all: Vec<Matcher>) -> Result<Vec<Matcher>, ApiError> {
     // With those of the user alone, a mistake would mute all their alerts.
     if all.iter().all(Matcher::matches_empty) {
         return Err(ApiError::bad_data("matchers: at least one must not match the empty string"));
@@ -49,8 +58,15 @@ pub(crate) fn bound(matchers: &[Matcher], body: &[u8]) -> Result<Map<String, Val
             all.push(matcher.clone());
         }
     }
-    silence.insert("matchers".to_owned(), all.iter().map(to_json).collect());
-    Ok(silence)
+    Ok(all)
+}
+
+/// The matchers of a silence in JSON.
+///
+/// # Errors
+/// If it is malformed.
+pub(crate) fn read_matchers(body: &[u8]) -> Result<Vec<Matcher>, ApiError> {
+    matchers_of(&Value::Object(read_body(body)?))
 }
 
 /// Whether a new silence or schedule has a matcher for a label.

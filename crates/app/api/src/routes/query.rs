@@ -20,6 +20,7 @@ use axum::extract::State;
 use axum::response::Response;
 use engine::{PushDown, Query, QueryRequest, QueryResult, Value};
 use futures::FutureExt;
+use model::{Labels, Timestamp};
 use series::QueryError;
 use telemetry::Span;
 
@@ -197,6 +198,29 @@ async fn answer(
         }
     };
     Ok(success_in_pieces(QueryData::new(result, times, shown, comparison, trace, has_columns), annotations))
+}
+
+/// Evaluates an instant query for another route, as an unlisted query of the caller. Returns the labels of the resulting series.
+pub(super) async fn labels_of_result(
+    app: &App,
+    caller: &Caller,
+    text: String,
+    at: Timestamp,
+) -> Result<(Vec<Labels>, Annotations), ApiError> {
+    let mut request = QueryRequest::instant(text, at.as_ms());
+    let limit = set_options(app, caller, &Params::default(), &mut request)?;
+    let trace = request.budget.trace().clone();
+    let query = app.engine.prepare_in_pool(request).await?;
+    let _matchers = caller.charge_waiting(app, &query)?;
+    caller.limits(app).check(&query)?;
+    let mut result = evaluate(app, caller, query, limit, true).await?;
+    let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
+    app.backend.storage_warnings(&trace).into_iter().for_each(|warning| annotations.warn(warning));
+    let labels = match &result.value {
+        Value::Vector(samples) => samples.iter().map(|sample| sample.labels.clone()).collect(),
+        Value::Scalar(_) | Value::String(_) | Value::Matrix(_) => Vec::new(),
+    };
+    Ok((labels, annotations))
 }
 
 /// Waits in the queue and runs the query. `limit` is the timeout for both together.

@@ -2,6 +2,7 @@
 
 pub(super) mod alertmanager;
 mod filter;
+pub(super) mod muting;
 pub(super) mod stored;
 
 use std::collections::BTreeMap;
@@ -102,9 +103,12 @@ async fn groups(State(app): State<Arc<App>>, caller: Caller, params: Params) -> 
 /// `/alerts`
 async fn alerts(State(app): State<Arc<App>>, caller: Caller, params: Params) -> Result<Response, ApiError> {
     let (groups, annotations) = visible_groups(&app, &caller, params.scope()).await?;
+    Ok(success_with(Alerts(alerts_of(groups).collect()), &annotations))
+}
+
+fn alerts_of(groups: Vec<RuleGroup>) -> impl Iterator<Item = Alert> {
     let rules = groups.into_iter().flat_map(|group| group.rules);
-    let alerts = rules.filter_map(|rule| rule.alerting).filter_map(|alerting| alerting.alerts).flatten();
-    Ok(success_with(Alerts(alerts.collect()), &annotations))
+    rules.filter_map(|rule| rule.alerting).filter_map(|alerting| alerting.alerts).flatten()
 }
 
 /// `/rules/objects`: an extension of Prometheus' API.

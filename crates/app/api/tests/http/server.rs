@@ -335,8 +335,10 @@ impl RulesBackend for Process {
         request: api::AlertmanagerRequest<'a>,
     ) -> BoxFuture<'a, Result<(u16, Bytes), api::AlertmanagerError>> {
         let absent = || api::AlertmanagerError::Absent(BackendError::setup("there is no Alertmanager"));
-        let api::AlertmanagerRequest::Forward(method, path, body) = request else {
-            return Box::pin(async move { Err(absent()) });
+        let (method, path, body) = match request {
+            api::AlertmanagerRequest::Forward(method, path, body) => (method, path, body),
+            api::AlertmanagerRequest::Statuses(_) => (http::Method::GET, "alerts", Bytes::new()),
+            _ => return Box::pin(async move { Err(absent()) }),
         };
         self.asked.lock().unwrap().push(format!("{method} {path} {}", String::from_utf8_lossy(&body)));
         let answer = self.alertmanager.map(|(status, body)| (status, Bytes::from(body)));

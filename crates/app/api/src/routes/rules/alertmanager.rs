@@ -163,7 +163,7 @@ fn matchers_of(app: &App, caller: &Caller) -> Vec<Matcher> {
 }
 
 /// The same for a new silence. Even that of a user with all tenants mutes other tenants only if it has a matcher for them.
-fn bounds_of(app: &App, caller: &Caller, silence: &[u8]) -> Vec<Matcher> {
+pub(super) fn bounds_of(app: &App, caller: &Caller, silence: &[u8]) -> Vec<Matcher> {
     let mut matchers = matchers_of(app, caller);
     if caller.has_all_tenants() && app.backend.shares_alertmanagers(&caller.tenant) && !has_matcher(silence, TENANT) {
         matchers.push(Matcher::equal(TENANT, ""));
@@ -179,7 +179,12 @@ fn log_request(caller: &Caller, body: &[u8]) {
 }
 
 /// Responds with the items of a list that the caller may see.
-async fn list(app: &App, caller: &Caller, request: Request<'_>, is_own: IsOwn) -> Result<Response, ApiError> {
+pub(super) async fn list(
+    app: &App,
+    caller: &Caller,
+    request: Request<'_>,
+    is_own: IsOwn,
+) -> Result<Response, ApiError> {
     if matchers_of(app, caller).is_empty() {
         return ask(app, caller, request).await;
     }
@@ -196,7 +201,12 @@ async fn check_own(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn,
     Err(ApiError::new(ErrorKind::NotFound, format!("nothing with the id {id:?} is within the matchers of the user")))
 }
 
-async fn own_items(app: &App, caller: &Caller, list: Request<'_>, is_own: IsOwn) -> Result<Vec<Value>, ApiError> {
+pub(super) async fn own_items(
+    app: &App,
+    caller: &Caller,
+    list: Request<'_>,
+    is_own: IsOwn,
+) -> Result<Vec<Value>, ApiError> {
     let no_list = |error| unavailable(format!("Alertmanager did not answer with a list: {error}"));
     let text = answer_to(app, caller, list).await?;
     let items: Vec<Value> = serde_json::from_str(&text).map_err(no_list)?;

@@ -1,5 +1,6 @@
 //! Writes and silences of restricted users.
 
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::{Value, json};
 
 use super::fixture::{Fixture, HIDDEN, OWN, bearer};
@@ -81,6 +82,27 @@ async fn a_silence_mutes_only_alerts_that_pass_the_matchers() {
         let was_asked = fixture.asked.lock().unwrap().contains(&format!("DELETE silence/{id} "));
         assert_eq!((status.as_u16(), was_asked), (if is_ended { 200 } else { 404 }, is_ended), "{id}");
     }
+}
+
+#[tokio::test]
+async fn the_alerts_of_a_silence_are_within_the_matchers_of_the_user() {
+    let fixture = Fixture::new().await;
+    let get = async |route: &str, matcher: Value| {
+        let silence = json!({"matchers": [matcher]}).to_string();
+        let silence = utf8_percent_encode(&silence, NON_ALPHANUMERIC);
+        fixture.send_as("part", "GET", &format!("/api/v1/alertmanagers/{route}?start=0&silence={silence}"), "").await
+    };
+    let any = json!({"name": "namespace", "value": ".+", "isRegex": true});
+    for route in ["ended", "preview"] {
+        let body = get(route, any.clone()).await.body;
+        assert!(body.contains(OWN) && !body.contains(HIDDEN), "{route}: {body}");
+    }
+    let asked = fixture.asked.lock().unwrap().pop().unwrap();
+    assert_eq!(
+        percent_decode_str(&asked).decode_utf8_lossy(),
+        r#"GET alerts?filter=namespace=~".+"&filter=namespace=~"zq7own|unused" "#
+    );
+    assert_eq!(get("preview", json!({"name": "namespace", "value": HIDDEN})).await.status, 403);
 }
 
 #[tokio::test]

@@ -15,7 +15,7 @@ use crate::protobuf::Bytes;
 const EVERYTHING: &str = "query=%7B__name__%3D~%22.%2B%22%7D&match[]=%7B__name__%3D~%22.%2B%22%7D&label=namespace&lint=true\
                           &include_metadata=true&start=0&end=600&step=60";
 /// The routes that show a user with matchers some data. Without them, the tests would pass with an empty server.
-const FILTERED: [&str; 22] = [
+const FILTERED: [&str; 23] = [
     "/api/v1/query",
     "/api/v1/query_range",
     "/api/v1/series",
@@ -35,6 +35,7 @@ const FILTERED: [&str; 22] = [
     "/api/v1/alerts",
     "/api/v1/alertmanagers/alerts",
     "/api/v1/alertmanagers/silences",
+    "/api/v1/alertmanagers/statuses",
     "/api/v1/status/queries",
     "/api/v1/status/sites",
     "/api/v1/status/tsdb",

@@ -1,6 +1,6 @@
 //! Requests of users to the Alertmanagers that get this process' alerts.
 
-use alertmanager::{Schedule, deliveries};
+use alertmanager::{Schedule, deliveries, statuses};
 use api::{AlertmanagerError, AlertmanagerRequest as Request, BackendError};
 use bytes::Bytes;
 use model::TenantId;
@@ -34,6 +34,7 @@ impl ProcessBackend {
                 return Ok(checked(answer.status, answer.body)?);
             }
             Request::Delivery(labels) => deliveries(&notifier, &labels).await,
+            Request::Statuses(alerts) => statuses(&notifier, &alerts).await.map_err(BackendError::of)?,
             Request::Schedules => schedules.list().await.map_err(BackendError::of)?,
             Request::AddSchedule(body) => match Schedule::parse(&body) {
                 Ok(schedule) => json!({"id": schedules.add(&schedule).await.map_err(BackendError::of)?}),
