@@ -4,7 +4,7 @@ import type { Alert } from "../api/types.ts";
 import { Ago, Code, Failure, Loading, Remarks } from "../parts/basics.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { selector } from "../text/series.ts";
-import { type ManagedAlert, reasonOf } from "./muting.ts";
+import { reasonOf, type Status } from "./muting.ts";
 
 interface Route {
   receiver: string;
@@ -19,7 +19,7 @@ interface Report {
   url: string;
   state: keyof typeof STATES;
   receivedAt?: string;
-  status?: ManagedAlert["status"];
+  status?: Status;
   routes?: Route[];
   error?: string;
 }
@@ -42,7 +42,7 @@ export function Delivery({ alert }: { alert: Alert }) {
       {answer.data.map(({ url, state, receivedAt, status, routes, error }) => (
         <div key={url}>
           <Code text={url} /> {STATES[state]} {receivedAt && <Ago time={receivedAt} />}
-          <Remarks warnings={error ? [error] : []} infos={status && reasonOf(status) ? [`No message is sent: the alert is ${reasonOf(status)}.`] : []} />
+          <Remarks warnings={error ? [error] : []} infos={reasonOf(status) ? [`No message is sent: the alert is ${reasonOf(status)}.`] : []} />
           <ul>
             {routes?.map((route, index) => (
               <li key={index}>

@@ -2,7 +2,7 @@
 
 import { useMemo, useState } from "preact/hooks";
 
-import type { AlertingRule, QueryResult, RangeSeries } from "../api/types.ts";
+import type { AlertingRule, InstantSeries, Labels, QueryResult, RangeSeries } from "../api/types.ts";
 import { useDeclaredUnits } from "../chart/declared-units.ts";
 import { Legend } from "../chart/legend.tsx";
 import { LineChart } from "../chart/line-chart.tsx";
@@ -12,12 +12,13 @@ import { useAnswer } from "../state/answer.ts";
 import { parseDuration } from "../text/duration.ts";
 import { type Node, threshold, toText } from "../text/expression.ts";
 import { count } from "../text/number.ts";
-import { quote } from "../text/series.ts";
 import { unitOf } from "../text/unit.ts";
+import { endOfMinute, firingSelector, timesFired } from "./firing.ts";
 
 const POINTS = 300;
 
-export function AlertHistory({ rule }: { rule: AlertingRule }) {
+/** Only the alerts of the rule that have `labels` count as times when it fired. */
+export function AlertHistory({ rule, labels }: { rule: AlertingRule; labels: Labels }) {
   const [length, setLength] = useState("6h");
   const [now] = useState(() => Math.floor(Date.now() / 1000));
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
@@ -31,7 +32,12 @@ export function AlertHistory({ rule }: { rule: AlertingRule }) {
   const unit = tree ? unitOf(limit?.lhs ?? tree, declared) : null;
   const values = useAnswer<QueryResult>(tree ? "query_range" : null, { query: limit ? toText(limit.lhs) : rule.query, ...range, unlisted: true });
   const bounds = useAnswer<QueryResult>(limit ? "query_range" : null, { query: limit ? toText(limit.rhs) : "", ...range, unlisted: true });
-  const firing = useAnswer<QueryResult>("query_range", { query: `count(ALERTS{alertname=${quote(rule.name)}, alertstate="firing"})`, ...range, unlisted: true });
+  // Rules may share a name and differ in their labels. A label with a template has another value in each alert.
+  const fixedLabels = Object.fromEntries(Object.entries(rule.labels).filter(([, value]) => !value.includes("{{")));
+  const alerts = firingSelector({ ...fixedLabels, ...labels, alertname: rule.name });
+  // An alert can begin and end between two steps.
+  const firing = useAnswer<QueryResult>("query_range", { query: `count(last_over_time(${alerts}[${range.step}s]) or ${alerts})`, ...range, unlisted: true });
+  const fired = useAnswer<{ result: InstantSeries[] }>("query", { query: timesFired(alerts, length), time: endOfMinute(now), unlisted: true });
 
   const plot = useMemo(() => {
     const lines = toPlot((values.answer?.data.result ?? []) as RangeSeries[], range).lines;
@@ -43,22 +49,22 @@ export function AlertHistory({ rule }: { rule: AlertingRule }) {
     <div>
       <div class="controls">
         <Choice label="Range" value={length} options={[["1h", "1h"], ["6h", "6h"], ["1d", "1d"], ["1w", "1w"], ["4w", "4w"]]} change={setLength} />
-        <span class="quiet">Fired {count(periods.length, "time")} (coloured)</span>
+        {fired.answer && !fired.isLoading && <span class="quiet">Fired {count(Number(fired.answer.data.result[0]?.value?.[1] ?? 0), "time")} (coloured)</span>}
       </div>
-      <Failure error={values.error ?? bounds.error ?? firing.error} />
+      <Failure error={values.error ?? bounds.error ?? firing.error ?? fired.error} />
       <LineChart label={`History of ${rule.name}`} plot={plot} unit={unit} periods={periods} chosen={chosen} height={220} />
       <Legend lines={plot.lines} unit={unit} chosen={chosen} choose={choose} />
     </div>
   );
 }
 
-/** The times without a break between two points. */
+/** The times without a break between two points. Each point stands for the step that ends with it. */
 export function periodsOf(result: RangeSeries[], step: number): [number, number][] {
   const periods: [number, number][] = [];
   for (const [time] of result[0]?.values ?? []) {
     const last = periods.at(-1);
     if (last && time - last[1] < step * 1.5) last[1] = time;
-    else periods.push([time, time + step / 2]);
+    else periods.push([time - step, time]);
   }
   return periods;
 }

@@ -2,43 +2,51 @@
 
 import { useState } from "preact/hooks";
 
-import { tell } from "../api/client.ts";
-import type { Alert, Labels } from "../api/types.ts";
-import { Failure, LabelList } from "../parts/basics.tsx";
-import { TimeInput } from "../parts/time-input.tsx";
+import { ApiError, tell } from "../api/client.ts";
+import type { Labels } from "../api/types.ts";
+import { Failure } from "../parts/basics.tsx";
+import { TimeField } from "../parts/time-input.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { recall, remember, useSettings } from "../state/settings.ts";
 import { formatDuration, parseDuration } from "../text/duration.ts";
-import { count } from "../text/number.ts";
-import { formatTime } from "../text/time.ts";
+import { formatTime, parseTime, TIME_FORMATS } from "../text/time.ts";
+import type { ManagedAlert } from "./muting.ts";
+import { Preview } from "./preview.tsx";
 import { defaultWeekly, type Weekly, WeeklyInput } from "./schedules.tsx";
-import { fault, fromOperator, muted, operator, type SilenceMatcher } from "./silence.ts";
+import { fault, fromOperator, operator, type SilenceMatcher } from "./silence.ts";
 
 const LENGTHS = ["30m", "2h", "8h", "1d", "7d"];
 /** The comment by which rulers know a silence that they renew, and its first length. */
 const RENEWED = { mark: "[until resolved]", length: "10m" };
 
-export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: Alert[]; done: () => void }) {
+export function SilenceForm({ labels, done }: { labels: Labels; done: () => void }) {
   useSettings();
   const given = Object.entries(labels).map(([name, value]) => ({ name, value, isRegex: false, isEqual: true }));
   const [matchers, setMatchers] = useState<SilenceMatcher[]>(given.length ? given : [{ name: "alertname", value: "", isRegex: false, isEqual: true }]);
-  const [start, setStart] = useState<number | null>(null);
+  const [startText, setStartText] = useState("");
   const [length, setLength] = useState("2h");
   const [author, setAuthor] = useState(recall("author", ""));
   const [comment, setComment] = useState("");
   const [error, setError] = useState<Error>();
+  const [isSending, setSending] = useState(false);
   const canRenew = useAnswer<Record<string, string>>("status/flags").answer?.data["alertmanager.renew-silences"] === "true";
   const [isRenewed, setRenewed] = useState(false);
   const [weekly, setWeekly] = useState<Weekly | null>(null);
   const seconds = parseDuration(length);
-  const wrong = fault(matchers) || (seconds ? "" : `${length || "Nothing"} is no duration, such as 2h.`);
-  const found = muted(matchers, alerts);
+  const start = weekly ? null : parseTime(startText);
   const from = start ?? Date.now() / 1000;
+  const preview = useAnswer<ManagedAlert[]>(fault(matchers) ? null : "alertmanagers/preview", { silence: JSON.stringify({ matchers }) }, 15);
+  const wrong =
+    fault(matchers) ||
+    refusalOf(preview.error) ||
+    (start === undefined ? `${startText} is not a time. ${TIME_FORMATS}` : "") ||
+    (seconds ? "" : `${length || "Nothing"} is no duration, such as 2h.`);
 
   const change = (index: number, changed: Partial<SilenceMatcher>) => setMatchers(matchers.map((each, at) => (at === index ? { ...each, ...changed } : each)));
   const submit = async (event: Event) => {
     event.preventDefault();
     remember("author", author);
+    setSending(true);
     try {
       const time = (at: number) => new Date(at * 1000).toISOString();
       const text = isRenewed ? `${RENEWED.mark} ${comment}` : comment;
@@ -47,6 +55,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
       done();
     } catch (fault) {
       setError(fault as Error);
+      setSending(false);
     }
   };
   return (
@@ -75,7 +84,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         <label>
           <input type="checkbox" checked={weekly !== null} onChange={() => setWeekly(weekly ? null : defaultWeekly())} /> Every week
         </label>
-        {weekly ? <WeeklyInput value={weekly} change={setWeekly} /> : <TimeInput label="From" value={start} change={setStart} />}
+        {weekly ? <WeeklyInput value={weekly} change={setWeekly} /> : <TimeField label="From" text={startText} write={setStartText} isFixed={start !== null} />}
         <label>
           for <input class="duration" autocapitalize="off" value={length} list="lengths" onInput={(event) => setLength(event.currentTarget.value)} />
         </label>
@@ -84,7 +93,7 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
             <option key={each}>{each}</option>
           ))}
         </datalist>
-        {seconds && !weekly && <span class="quiet">{`until ${formatTime(Math.round(from + seconds))} (${formatDuration(seconds)})`}</span>}
+        {!!seconds && !weekly && start !== undefined && <span class="quiet">{`until ${formatTime(Math.round(from + seconds))} (${formatDuration(seconds)})`}</span>}
         {canRenew && !weekly && (
           <label>
             <input type="checkbox" checked={isRenewed} onChange={() => (setRenewed(!isRenewed), isRenewed || setLength(RENEWED.length))} /> I am on it: renew it
@@ -99,24 +108,18 @@ export function SilenceForm({ labels, alerts, done }: { labels: Labels; alerts: 
         <label class="field">
           Comment <input required size={50} value={comment} onInput={(event) => setComment(event.currentTarget.value)} />
         </label>
-        <button type="submit" class="main" disabled={wrong !== ""}>
+        <button type="submit" class="main" disabled={wrong !== "" || isSending}>
           Create silence
         </button>
       </div>
       <Failure error={error} />
-      {wrong ? (
-        <p class="remark warning">{wrong}</p>
-      ) : (
-        <details open={found.length > 0}>
-          <summary>{found.length ? `Mutes ${count(found.length, "alert")} of now` : "No alert of now has these labels"}</summary>
-          {found.slice(0, 50).map((alert) => (
-            <div key={JSON.stringify(alert.labels)} class="muted-alert">
-              <LabelList labels={alert.labels} />
-            </div>
-          ))}
-        </details>
-      )}
+      {wrong ? <p class="remark warning">{wrong}</p> : <Preview loaded={preview} />}
       <p class="quiet">An alert that ends while it is silenced sends no message that it is resolved. Incidents that it has opened elsewhere stay open.</p>
     </form>
   );
+}
+
+/** Why the server refuses the matchers; empty if it does not. Other failures of the preview must not keep anyone from silencing. */
+function refusalOf(error: Error | undefined): string {
+  return error instanceof ApiError && (error.kind === "bad_data" || error.kind === "forbidden") ? error.message : "";
 }

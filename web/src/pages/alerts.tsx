@@ -8,7 +8,7 @@ import { countAlerts, isWatchdog } from "../alerts/counting.ts";
 import { Delivery } from "../alerts/delivery.tsx";
 import { AlertFrequency } from "../alerts/frequency.tsx";
 import { AlertHistory } from "../alerts/history.tsx";
-import { type ManagedAlert, type Muting, mutingOf } from "../alerts/muting.ts";
+import { indexByRuleLabels, reasonOf, type SentAlert } from "../alerts/muting.ts";
 import { Ago, Code, Failure, Filter, LabelList, LinkedText, PageLink, queryParameters, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { ChangeButton } from "../parts/change-button.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
@@ -43,12 +43,15 @@ interface Context {
   canSilence: boolean;
   /** Why the server would refuse a silence from this browser. */
   refusal: string | undefined;
+  /** What Alertmanager gets of the alert with these labels, and does with it. */
+  sentAs: (labels: Labels) => SentAlert | undefined;
 }
 
 export default function AlertsPage() {
   const { answer, error, again } = useAnswer<{ groups: RuleGroup[] }>("rules", { type: "alert", lint: true }, 15);
-  const managed = useAnswer<ManagedAlert[]>("alertmanagers/alerts", {}, 30);
-  const { canSilence, absence } = availability(managed);
+  const sent = useAnswer<SentAlert[]>("alertmanagers/statuses", {}, 15);
+  const sentAs = useMemo(() => indexByRuleLabels(sent.answer?.data ?? []), [sent.answer]);
+  const { canSilence, absence } = availability(sent);
   const refusal = useRefusal("silences");
   const fleet = useFleet();
   const [site] = useParameter("site");
@@ -83,6 +86,7 @@ export default function AlertsPage() {
       </div>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      {canSilence && sent.error && <Remarks warnings={[`${sent.answer ? "The marks of muted alerts may be out of date" : "It is not known which alerts are muted"}: ${sent.error.message}`]} />}
       <Remarks warnings={fleet.warnings} />
       <SiteRemark site={fleet.sites.get(site)} />
       {week && (!site || fleet.label) && <AlertFrequency labels={site ? { [fleet.label]: site } : {}} />}
@@ -90,7 +94,7 @@ export default function AlertsPage() {
         <RuleView
           key={`${site};${row.group.file};${row.group.name};${row.rule.name};${selector(row.rule.labels)};${row.rule.query}`}
           {...row}
-          managed={managed.answer?.data ?? []}
+          sentAs={sentAs}
           fleet={fleet}
           canSilence={canSilence}
           refusal={refusal}
@@ -121,12 +125,13 @@ function narrow(rows: Row[], filter: string, states: string[]): Row[] {
   return [...found.values()];
 }
 
-function RuleView({ rule, group, alerts, managed, fleet, canSilence, refusal }: Row & Context & { managed: ManagedAlert[] }) {
+function RuleView({ rule, group, alerts, ...context }: Row & Context) {
+  const { fleet, sentAs } = context;
+  const [site] = useParameter("site");
   const [isOpen, open] = useState(rule.state === "firing" && !isWatchdog(rule.name));
   const [hasHistory, showHistory] = useState(false);
   const all = rule.alerts?.length ?? 0;
-  const mutings = useMemo(() => new Map(alerts.map((alert) => [alert, mutingOf(alert.labels, managed)])), [alerts, managed]);
-  const muted = [...mutings.values()].filter((muting) => muting?.isMuted).length;
+  const muted = useMemo(() => alerts.filter((alert) => reasonOf(sentAs(alert.labels)?.status)).length, [alerts, sentAs]);
   return (
     <details class="rule" open={isOpen} onToggle={(event) => open(event.currentTarget.open)}>
       <summary>
@@ -160,8 +165,8 @@ function RuleView({ rule, group, alerts, managed, fleet, canSilence, refusal }: 
           </p>
           <Failure error={rule.lastError ? new Error(rule.lastError) : undefined} />
           <Remarks warnings={rule.warnings} />
-          {hasHistory && <AlertHistory rule={rule} />}
-          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} mutings={mutings} fleet={fleet} canSilence={canSilence} refusal={refusal} /> : <Annotations annotations={rule.annotations} />}
+          {hasHistory && <AlertHistory rule={rule} labels={site ? { [fleet.label]: site } : {}} />}
+          {alerts.length > 0 ? <AlertTable rule={rule} alerts={alerts} {...context} /> : <Annotations annotations={rule.annotations} />}
         </div>
       )}
     </details>
@@ -188,7 +193,7 @@ function Evaluated({ rule, alerts, fleet }: { rule: AlertingRule; alerts: Alert[
   );
 }
 
-function AlertTable({ rule, alerts, mutings, fleet, canSilence, refusal }: Context & { rule: AlertingRule; alerts: Alert[]; mutings: Map<Alert, Muting | null> }) {
+function AlertTable({ rule, alerts, fleet, canSilence, refusal, sentAs }: Context & { rule: AlertingRule; alerts: Alert[] }) {
   // A label of the rule with a template has another value in each alert.
   const own = (alert: Alert) => ["alertname", ...Object.keys(rule.labels).filter((name) => rule.labels[name] === alert.labels[name])];
   return (
@@ -206,7 +211,7 @@ function AlertTable({ rule, alerts, mutings, fleet, canSilence, refusal }: Conte
       )}
       columns={[
         { title: "Alert", share: 55, order: (alert) => selector(alert.labels), cell: (alert) => <LabelList labels={alert.labels} without={own(alert)} /> },
-        { title: "State", order: (alert) => alert.state, cell: (alert) => <AlertState alert={alert} muting={mutings.get(alert) ?? null} behind={siteBehind(fleet, alert.labels[fleet.label])} /> },
+        { title: "State", order: (alert) => alert.state, cell: (alert) => <AlertState alert={alert} sent={sentAs(alert.labels)} behind={siteBehind(fleet, alert.labels[fleet.label])} /> },
         { title: "Since", order: (alert) => alert.activeAt, cell: (alert) => <Ago time={alert.activeAt} /> },
         { title: "Value", isNumber: true, order: (alert) => Number(alert.value), cell: (alert) => <span title={String(Number(alert.value))}>{plain(Number(alert.value))}</span> },
         {
@@ -216,7 +221,7 @@ function AlertTable({ rule, alerts, mutings, fleet, canSilence, refusal }: Conte
             (refusal ? (
               <ChangeButton refusal={refusal}>Silence</ChangeButton>
             ) : (
-              <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(alert.labels) }}>
+              <PageLink page="silences" class="button" parameters={{ new: JSON.stringify(sentAs(alert.labels)?.labels ?? alert.labels) }}>
                 Silence
               </PageLink>
             )),
@@ -226,17 +231,19 @@ function AlertTable({ rule, alerts, mutings, fleet, canSilence, refusal }: Conte
   );
 }
 
-function AlertState({ alert, muting, behind }: { alert: Alert; muting: Muting | null; behind: Site | undefined }) {
+function AlertState({ alert, sent, behind }: { alert: Alert; sent: SentAlert | undefined; behind: Site | undefined }) {
+  const reason = reasonOf(sent?.status);
+  const receivers = sent?.receivers?.map(({ name }) => name) ?? [];
   return (
     <>
-      <State kind={KINDS[alert.state]}>{alert.state}</State> {muting?.isMuted && <State kind="quiet">{muting.reason}</State>}{" "}
+      <State kind={KINDS[alert.state]}>{alert.state}</State> {reason && <State kind="quiet">{reason}</State>}{" "}
       {behind && (
         <>
           <State kind="warning">site {STATE_WORDS[behind.state]}</State> <span class="quiet">{sampleAge(behind)}</span>{" "}
         </>
       )}
       {alert.keepFiringSince && <span class="quiet">although the condition is not met</span>}{" "}
-      {muting && muting.receivers.length > 0 && <span class="quiet">to {muting.receivers.join(", ")}</span>}
+      {receivers.length > 0 && <span class="quiet">to {receivers.join(", ")}</span>}
     </>
   );
 }

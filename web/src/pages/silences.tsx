@@ -3,11 +3,12 @@
 import { useState } from "preact/hooks";
 
 import { tell } from "../api/client.ts";
-import type { Alert, Labels } from "../api/types.ts";
+import type { Labels } from "../api/types.ts";
 import { availability } from "../alerts/availability.ts";
 import { EndedAlerts } from "../alerts/ended.tsx";
+import { countBySilence, type ManagedAlert } from "../alerts/muting.ts";
 import { type Scheduled, Schedules } from "../alerts/schedules.tsx";
-import { matchersText, muted, type Silence } from "../alerts/silence.ts";
+import { matchersText, type Silence } from "../alerts/silence.ts";
 import { SilenceForm } from "../alerts/silence-form.tsx";
 import { Choice, Code, Failure, Filter, Remarks, State } from "../parts/basics.tsx";
 import { ChangeButton } from "../parts/change-button.tsx";
@@ -28,7 +29,10 @@ export default function SilencesPage() {
   const { canSilence, absence } = availability(silences);
   const refusal = useRefusal("silences");
   const schedules = useAnswer<Scheduled[]>("alertmanagers/schedules", {}, 60);
-  const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 15).answer?.data.alerts ?? [];
+  // Alerts that were listed before a silence existed do not name it, so they are listed again after the silences.
+  const alerts = useAnswer<ManagedAlert[]>(silences.answer ? "alertmanagers/alerts" : null, {}, 0, silences.answer);
+  const counts = alerts.answer && !alerts.error ? countBySilence(alerts.answer.data) : undefined;
+  const mutedBy = ({ id }: Silence) => counts?.get(id) ?? (alerts.isLoading ? "…" : counts ? <span title="It may be forgotten.">none</span> : "unknown");
   const [wanted] = useParameter("new");
   const [state, setState] = useParameter("state", "current");
   const [filter, setFilter] = useParameter("search");
@@ -66,7 +70,6 @@ export default function SilencesPage() {
         <SilenceForm
           key={wanted}
           labels={readLabels(wanted)}
-          alerts={alerts}
           done={() => {
             setParameters({ new: "" });
             reload();
@@ -74,6 +77,7 @@ export default function SilencesPage() {
         />
       )}
       {canSilence ? <Failure error={silences.error ?? error} again={silences.again} /> : <Remarks infos={absence} />}
+      {alerts.error && <Remarks warnings={[`It is not known which alerts are muted: ${alerts.error.message}`]} />}
       {silences.answer && (
         <GrowingTable
           label="Silences"
@@ -100,7 +104,7 @@ export default function SilencesPage() {
             {
               title: "Mutes now",
               isNumber: true,
-              cell: (silence) => (silence.status.state === "active" ? muted(silence.matchers, alerts).length || <span title="It may be forgotten.">none</span> : ""),
+              cell: (silence) => (silence.status.state === "active" ? mutedBy(silence) : ""),
             },
             { title: "Comment", share: 22, cell: (silence) => silence.comment },
             { title: "By", order: (silence) => silence.createdBy, cell: (silence) => silence.createdBy },

@@ -3,6 +3,9 @@
 import { currentSettings } from "../state/settings.ts";
 import { parseDuration } from "./duration.ts";
 
+/** What `parseTime` reads, for people. */
+export const TIME_FORMATS = "Enter a time like 2026-12-22 13:05, seconds since 1970, or -2h. An empty field means now.";
+
 const two = (number: number) => String(number).padStart(2, "0");
 
 /** The offset of a time in minutes: 60 for `+01:00`. */
@@ -36,7 +39,8 @@ export function parseTime(text: string): number | null | undefined {
   if (/^\d{9,}(\.\d+)?$/.test(trimmed)) return Number(trimmed) > 1e11 ? Number(trimmed) / 1000 : Number(trimmed);
   const ago = trimmed.startsWith("-") ? parseDuration(trimmed.slice(1)) : null;
   if (ago !== null) return Math.round(Date.now() / 1000 - ago);
-  if (!/^\d{4}-\d\d-\d\d/.test(trimmed)) return undefined;
+  // `Date.parse` alone would read February 30 as a day in March.
+  if (startOfUtcDay(trimmed.slice(0, 10)) === null) return undefined;
   const hasZone = /(Z|[+-]\d\d:?\d\d)$/.test(trimmed.slice(10));
   const clock = trimmed.length === 10 ? `${trimmed}T00:00` : trimmed.replace(" ", "T");
   const time = Date.parse(hasZone || currentSettings().zone === "local" ? clock : `${clock}Z`);

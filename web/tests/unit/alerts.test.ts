@@ -2,37 +2,36 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { periodsOf } from "../../src/alerts/history.tsx";
-import { mutingOf } from "../../src/alerts/muting.ts";
+import { indexByRuleLabels } from "../../src/alerts/muting.ts";
 import { replay } from "../../src/alerts/replay.ts";
-import { fault, mutes, type SilenceMatcher } from "../../src/alerts/silence.ts";
+import { fault, type SilenceMatcher } from "../../src/alerts/silence.ts";
 import { toBuckets } from "../../src/chart/buckets.ts";
+import { parseTime } from "../../src/text/time.ts";
 
 const matcher = (name: string, value: string, isRegex = false, isEqual = true): SilenceMatcher => ({ name, value, isRegex, isEqual });
 
-test("silences mute the alerts that Alertmanager would mute", () => {
-  const labels = { alertname: "Down", job: "api" };
-  assert.ok(mutes([matcher("alertname", "Down"), matcher("job", "a.*", true)], labels));
-  assert.ok(!mutes([matcher("job", "a", true)], labels));
-  assert.ok(mutes([matcher("team", "x", false, false)], labels));
-  assert.ok(mutes([matcher("team", "")], labels));
-});
-
 test("matchers that make no sense are named", () => {
   assert.match(fault([]), /needs a matcher/);
-  assert.match(fault([matcher("job", ".*", true)]), /every alert/);
+  assert.match(fault([matcher("", "a")]), /no label/);
   assert.match(fault([matcher("job", "a"), matcher("job", "b")]), /two values of job/);
-  assert.match(fault([matcher("job", "(", true)]), /regular expression/);
+  assert.equal(fault([matcher("job", "(?i)a", true)]), "");
   assert.equal(fault([matcher("job", "a")]), "");
 });
 
-test("an alert is found although Alertmanager knows more labels", () => {
-  const managed = [{ labels: { alertname: "Down", job: "api", region: "eu" }, receivers: [{ name: "slack" }], status: { state: "suppressed", silencedBy: ["1"] } }];
-  assert.deepEqual(mutingOf({ alertname: "Down", job: "api" }, managed), { isMuted: true, reason: "silenced", receivers: ["slack"] });
-  assert.equal(mutingOf({ alertname: "Down", job: "db" }, managed), null);
+test("an alert is found by all its labels, in any order", () => {
+  const sent = { ruleLabels: { job: "api", instance: "a" }, labels: { job: "api", region: "eu" } };
+  const sentAs = indexByRuleLabels([sent]);
+  assert.equal(sentAs({ instance: "a", job: "api" }), sent);
+  assert.equal(sentAs({ job: "api" }), undefined);
+});
+
+test("a day that does not exist is no time", () => {
+  assert.equal(parseTime("2027-02-30 22:00"), undefined);
+  assert.equal(parseTime("2027-02-28T22:00Z"), Date.UTC(2027, 1, 28, 22) / 1000);
 });
 
 test("points without a break are one period", () => {
-  assert.deepEqual(periodsOf([{ metric: {}, values: [[10, "1"], [20, "1"], [50, "1"]] }], 10), [[10, 20], [50, 55]]);
+  assert.deepEqual(periodsOf([{ metric: {}, values: [[10, "1"], [20, "1"], [50, "1"]] }], 10), [[0, 20], [40, 50]]);
 });
 
 test("cumulative buckets become counts of each", () => {
