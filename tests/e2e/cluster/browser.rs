@@ -1,7 +1,7 @@
 //! The web pages in a real browser, with real exporters and a real Alertmanager.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use processes::free_ports;
@@ -27,13 +27,13 @@ groups:
   - {record: 'mistyped:rule', expr: node_laod1}
 "#;
 
-#[test]
-fn people_find_what_they_look_for() {
-    let root = testkit::workspace_root();
+/// Returns Alertmanager's program if it, the browser and the exporter are installed. Otherwise the test is skipped.
+fn installed_alertmanager() -> Option<PathBuf> {
     let Some(alertmanager) = testkit::tool("alertmanager") else {
-        return testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
+        testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
+        return None;
     };
-    let browser = root.join("web/node_modules/playwright-core");
+    let browser = testkit::workspace_root().join("web/node_modules/playwright-core");
     let chromium = std::env::var_os("CHROMIUM").unwrap_or_else(|| "/usr/bin/chromium".into());
     let needed = [
         (browser.as_path(), "`npm ci` in web/ installs it"),
@@ -41,8 +41,23 @@ fn people_find_what_they_look_for() {
         (Path::new(EXPORTER), "Debian's package has it"),
     ];
     if let Some((path, advice)) = needed.iter().find(|(path, _)| !path.try_exists().unwrap_or_default()) {
-        return testkit::skip("the web pages in a browser", &format!("there is no {}: {advice}", path.display()));
+        testkit::skip("the web pages in a browser", &format!("there is no {}: {advice}", path.display()));
+        return None;
     }
+    Some(alertmanager)
+}
+
+/// Runs a file of tests in `web/` with these environment variables.
+fn run_in_browser(file: &str, variables: &[(&str, String)]) {
+    let web = testkit::workspace_root().join("web");
+    let tests = Command::new("node").arg(file).current_dir(web).envs(variables.iter().cloned()).output().unwrap();
+    let [output, errors] = [tests.stdout, tests.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    assert!(tests.status.success(), "{output}\n{errors}");
+}
+
+#[test]
+fn people_find_what_they_look_for() {
+    let Some(alertmanager) = installed_alertmanager() else { return };
     let folders = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let [own, alerts, exports] = folders.each_ref().map(|folder| folder.path());
     let [port, alerting, exporting] = free_ports(3)[..] else { unreachable!("three ports") };
@@ -88,12 +103,31 @@ scrape_configs:
     });
     wait_until("Alertmanager is ready", TIMEOUT, || get(alerting, "/-/ready").filter(|(status, _)| *status == 200));
 
-    let tests = Command::new("node")
-        .arg("tests/browser.js")
-        .current_dir(root.join("web"))
-        .env("RINGWOOD_URL", format!("http://127.0.0.1:{port}/below/"))
-        .output()
-        .unwrap();
-    let [output, errors] = [tests.stdout, tests.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(tests.status.success(), "{output}\n{errors}");
+    run_in_browser("tests/browser.js", &[("RINGWOOD_URL", format!("http://127.0.0.1:{port}/below/"))]);
+}
+
+/// The tests run a proxy in front of Alertmanager, with which they make it slow or fail.
+#[test]
+fn the_pages_agree_with_alertmanager() {
+    let Some(alertmanager) = installed_alertmanager() else { return };
+    let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [own, alerts] = folders.each_ref().map(|folder| folder.path());
+    let [alerting, proxy] = free_ports(2)[..] else { unreachable!("two ports") };
+    for (folder, name) in [(alerts, "alertmanager.yml"), (own, "prometheus.yml"), (own, "rules.yml")] {
+        let text = fs::read_to_string(testkit::workspace_root().join("web/tests/alertmanager").join(name)).unwrap();
+        fs::write(folder.join(name), text.replace("PROXY", &format!("127.0.0.1:{proxy}"))).unwrap();
+    }
+    let _alertmanager = Running::start(&alertmanager, alerts, &alertmanager_flags(alerting));
+    let (_ringwood, port) = Running::single(own, &["--config.file=prometheus.yml", "--storage.path=data"]);
+    wait_until("Alertmanager is ready", TIMEOUT, || get(alerting, "/-/ready").filter(|(status, _)| *status == 200));
+    wait_until("Ringwood has discovered Alertmanager", TIMEOUT, || {
+        get_json(port, "/api/v1/alertmanagers")?["data"]["activeAlertmanagers"].get(0).cloned()
+    });
+
+    let variables = [
+        ("RINGWOOD_URL", format!("http://127.0.0.1:{port}/")),
+        ("ALERTMANAGER_URL", format!("http://127.0.0.1:{alerting}/")),
+        ("PROXY_PORT", proxy.to_string()),
+    ];
+    run_in_browser("tests/alertmanager.ts", &variables);
 }
