@@ -27,11 +27,8 @@ pub trait StatusBackend {
         Box::pin(async { Vec::new() })
     }
 
-    /// The combined size of the heads, for some tenants or for all; `None` if it is not known.
-    fn head_stats<'a>(
-        &'a self,
-        _tenants: Option<&'a [TenantId]>,
-    ) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+    /// The combined size of the heads, for some tenants and for all; `None` if it is not known.
+    fn head_stats<'a>(&'a self, _tenants: &'a [TenantId]) -> BoxFuture<'a, Result<Option<Heads>, QueryError>> {
         Box::pin(async { Ok(None) })
     }
 
@@ -114,6 +111,15 @@ pub enum Profile {
     Cpu(std::time::Duration),
     /// The memory in use.
     Heap,
+}
+
+/// What the heads have at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Heads {
+    /// The part of the tenants that were asked for.
+    pub own: HeadStats,
+    /// The sum of all tenants.
+    pub all: HeadStats,
 }
 
 /// The size of the heads.

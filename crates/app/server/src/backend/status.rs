@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::{
-    BackendError, BlockSize, Features, HeadStats, Intervals, NotReady, Notice, Profile, RuntimeInfo, StatusBackend,
+    BackendError, BlockSize, Features, Heads, Intervals, NotReady, Notice, Profile, RuntimeInfo, StatusBackend,
     Stored, StoredMetric,
 };
 use cluster_state::{ClusterState, day_of};
@@ -63,14 +63,12 @@ impl StatusBackend for ProcessBackend {
         self.reached_limits(tenant).boxed()
     }
 
-    fn head_stats<'a>(
-        &'a self,
-        tenants: Option<&'a [TenantId]>,
-    ) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+    fn head_stats<'a>(&'a self, tenants: &'a [TenantId]) -> BoxFuture<'a, Result<Option<Heads>, QueryError>> {
         async move {
             let status = self.client.status(STATUS_LIMIT).await;
             let status = status.map_err(|error| QueryError::Unavailable(error.message))?;
-            Ok(Some(heads::sum(status.nodes.iter().flat_map(|node| &node.replicas), tenants)))
+            let replicas = || status.nodes.iter().flat_map(|node| &node.replicas);
+            Ok(Some(Heads { own: heads::sum(replicas(), Some(tenants)), all: heads::sum(replicas(), None) }))
         }
         .boxed()
     }

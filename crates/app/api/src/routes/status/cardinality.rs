@@ -12,7 +12,7 @@ use series::{Budget, Hints, PairCounts, QueryError, Queryable, Select, ShardResu
 
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
-use crate::backend::HeadStats;
+use crate::backend::{HeadStats, Heads};
 use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
@@ -98,16 +98,15 @@ fn day(date: &str, now: Timestamp) -> Result<TimeRange, ApiError> {
 }
 
 /// The size of the heads: for all tenants if the caller is an operator. `counted` is the number of the caller's distinct series.
+///
+/// The heads do not know that number: a series that has moved is in two heads for some hours, and an early drop removes series that
+/// have recent samples.
 async fn heads(app: &App, caller: &Caller, counted: u64) -> Result<Option<HeadStats>, QueryError> {
     let tenants = [std::slice::from_ref(&caller.tenant), &caller.others].concat();
-    let Some(own) = app.in_time(app.backend.head_stats(Some(&tenants))).await? else { return Ok(None) };
-    if !caller.is_operator {
-        return Ok(Some(HeadStats { series: counted, ..own }));
-    }
-    // A series that has moved is in two heads for some hours.
-    let surplus = own.series.saturating_sub(counted);
-    let all = app.in_time(app.backend.head_stats(None)).await?;
-    Ok(all.map(|all| HeadStats { series: all.series.saturating_sub(surplus), ..all }))
+    let Some(Heads { own, all }) = app.in_time(app.backend.head_stats(&tenants)).await? else { return Ok(None) };
+    let shown = if caller.is_operator { all } else { own };
+    let of_other_tenants = shown.series.saturating_sub(own.series);
+    Ok(Some(HeadStats { series: counted + of_other_tenants, ..shown }))
 }
 
 /// The member `headStats`. The series that were counted in a range stand in for what the heads do not report.
