@@ -39,7 +39,7 @@ pub struct RingReport {
     pub backlog_bytes: u64,
     /// The number of targets.
     pub targets: u32,
-    /// The series on their pages; `None` from an earlier release.
+    /// The series on their pages that are not dropped; `None` from an earlier release.
     pub series: Option<u64>,
     /// The versions of the scrapers; none from an earlier release.
     pub versions: Vec<String>,

@@ -15,6 +15,7 @@ use stdx::Clock;
 use tokio::sync::Notify;
 
 use crate::metrics::Metrics;
+use crate::page::Counts;
 
 /// A scraper as the holder of a lease.
 pub(crate) struct ScrapeWorker {
@@ -77,7 +78,7 @@ impl Worker for ScrapeWorker {
             known
                 .into_iter()
                 .filter_map(|target| pages.get(&target).filter(|_| owns(target)))
-                .map(|page| page.samples)
+                .map(|page| page.series)
                 .sum(),
         )
     }
@@ -155,7 +156,8 @@ impl Drop for RefusedCount {
 
 #[derive(Clone, Copy, Debug)]
 struct PageSize {
-    samples: u64,
+    /// The series that are left after relabelling, dropping and summing.
+    series: u64,
     /// In samples per minute.
     cost: u64,
 }
@@ -212,11 +214,11 @@ impl Progress {
     }
 
     /// Records the size of a target's page.
-    pub(crate) fn note_page(&self, target: TargetId, samples: u64, interval_ms: i64) {
+    pub(crate) fn note_page(&self, target: TargetId, counts: &Counts, interval_ms: i64) {
         /// A request costs as much as parsing this many samples.
         const REQUEST_SAMPLES: u64 = 1000;
-        let cost = (samples + REQUEST_SAMPLES) * 60_000 / interval_ms.unsigned_abs().max(1);
-        self.pages.lock().insert(target, PageSize { samples, cost });
+        let cost = (u64::from(counts.scraped) + REQUEST_SAMPLES) * 60_000 / interval_ms.unsigned_abs().max(1);
+        self.pages.lock().insert(target, PageSize { series: counts.post_relabel.into(), cost });
     }
 
     /// Removes a job without targets.

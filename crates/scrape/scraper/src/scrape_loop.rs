@@ -251,7 +251,7 @@ impl ScrapeLoop {
         self.pages = pages;
         self.shared.count_page(&self.pages, &rows, &separate, error.is_some());
         if error.is_none() {
-            shared.progress.note_page(order.settings.target.id, counts.scraped as u64, schedule.interval_ms());
+            shared.progress.note_page(order.settings.target.id, &counts, schedule.interval_ms());
         }
         self.report(&order.settings.job, &counts, error.as_ref(), wall_ms, duration);
         if separate.is_empty() {

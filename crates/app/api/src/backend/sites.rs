@@ -65,7 +65,7 @@ pub struct SiteRing {
     pub name: String,
     /// The number of its targets.
     pub targets: u64,
-    /// The series on their pages; `None` if its scrapers have not reported them.
+    /// The series on their pages that are not dropped; `None` if its scrapers have not reported them.
     pub series: Option<u64>,
     /// The versions of its scrapers.
     pub versions: Vec<String>,
