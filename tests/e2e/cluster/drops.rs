@@ -1,5 +1,7 @@
 //! `ctl drop` stops scraped and pushed series of one tenant, in a single process.
 
+mod explosion;
+
 use std::fs;
 use std::path::Path;
 

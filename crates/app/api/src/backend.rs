@@ -1,5 +1,6 @@
 //! The interface between the API and its process: a trait for each subject, in one file with its types.
 
+mod drops;
 mod error;
 mod lifecycle;
 mod query;
@@ -10,6 +11,7 @@ mod status;
 mod targets;
 mod write;
 
+pub use drops::*;
 pub use error::BackendError;
 pub use lifecycle::*;
 pub use query::*;

@@ -23,7 +23,7 @@ fn covers<'a>(matchers: &[Matcher], value_of: impl Fn(&str) -> Option<&'a str>) 
 }
 
 /// Whether everything that passes `all` passes `matcher`, as far as that is plain to see.
-fn implies(all: &[Matcher], matcher: &Matcher) -> bool {
+pub(crate) fn implies(all: &[Matcher], matcher: &Matcher) -> bool {
     let has_passing_values = |own: &Matcher| match (own.op(), own.regex().and_then(|regex| regex.set_matches())) {
         (MatchOp::Equal, _) => matcher.matches(own.value()),
         (MatchOp::Regex, Some(values)) => values.iter().all(|value| matcher.matches(value)),

@@ -36,6 +36,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
             status::blocks::routes,
             status::stored::routes,
             status::sites::routes,
+            status::drops::routes,
             admin::snapshot::routes,
             status::features::routes,
             status::openapi::routes,

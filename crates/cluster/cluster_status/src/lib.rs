@@ -2,6 +2,7 @@
 
 mod checks;
 mod compaction;
+mod drops;
 mod events;
 mod liveness;
 mod missing;
@@ -16,10 +17,12 @@ mod tenants;
 
 pub use checks::CHECKS_OF_EDGES;
 pub use compaction::{CompactionStatus, CompactionWorker};
+pub use drops::DroppedSeries;
 pub use events::{Event, add_events};
 pub use meta::{EXPECTED, PUSHING_SITES, activity_id, forget};
 pub use problems::{Problem, ProcessStatus};
 pub use pushing_sites::{LATE_PUSHES, PushOutage, PushingSites};
+pub use refusals::LabelExplosion;
 pub use rings::{RingReport, RingStatus, Shortfall};
 pub use states::{NodeState, ShardStage};
 pub use status::{Blocks, ClusterStatus, NodeStatus, ReplicaStatus, ScraperStatus, ShardStatus, SlotMove};

@@ -1,6 +1,6 @@
 //! What the doctor says about series that ingesters refuse for lack of memory.
 //!
-//! These texts name the metrics of all tenants, so only users with access to the whole cluster may see them.
+//! The problems name the metrics of all tenants, so only users with access to the whole cluster may see them.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -27,19 +27,53 @@ impl ClusterStatus {
         let answering = self.nodes.iter().filter(|node| node.state != NodeState::Gone && !node.is_silent);
         answering.flat_map(|node| &node.refused_series).filter(|refused| refused.series_count > 0)
     }
+
+    /// The label explosions of a tenant, the largest first. With a site, only the series of that site count.
+    pub fn label_explosions(&self, tenant: &TenantId, site: Option<&str>) -> Vec<LabelExplosion> {
+        let is_wanted =
+            |report: &&RefusedSeries| report.tenant == tenant.as_str() && site.is_none_or(|site| report.site == site);
+        let site_label = SiteLabel::new(&self.site_label);
+        let describe = |explosion: Explosion<'_>| LabelExplosion {
+            text: explosion.text(),
+            selector: explosion.selector(&site_label),
+            label: explosion.culprit.label.clone(),
+            command: explosion.drop_command(&site_label),
+        };
+        explosions_of(self.refused_series().filter(is_wanted)).into_iter().map(describe).collect()
+    }
+}
+
+/// A label explosion, for the users of its tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LabelExplosion {
+    /// What explodes, and where.
+    pub text: String,
+    /// What the refused series have in common.
+    pub selector: Selector,
+    /// The label with the most new values; empty if there is none.
+    pub label: String,
+    /// The command that drops the series; `None` if it would hit healthy metrics.
+    pub command: Option<String>,
 }
 
 /// One problem for each culprit, and one for the other refused series of each site. The largest come first.
 pub(crate) fn problems_of(status: &ClusterStatus) -> Vec<Problem> {
-    let mut reports: Vec<&RefusedSeries> = status.refused_series().collect();
+    let mut others: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    for report in status.refused_series().filter(|report| report.culprit.is_none()) {
+        *others.entry((&report.tenant, &report.site)).or_default() += report.series_count;
+    }
+    let site_label = SiteLabel::new(&status.site_label);
+    let explosions = explosions_of(status.refused_series());
+    explosions.iter().map(|explosion| explosion.problem(&site_label)).chain(problems_of_full_heads(others)).collect()
+}
+
+/// Groups the reports that have a culprit. The largest explosion comes first.
+fn explosions_of<'a>(reports: impl Iterator<Item = &'a RefusedSeries>) -> Vec<Explosion<'a>> {
+    let mut reports: Vec<&RefusedSeries> = reports.collect();
     reports.sort_by_key(|report| Reverse(report.series_count));
     let mut explosions: Vec<Explosion<'_>> = Vec::new();
-    let mut others: BTreeMap<(&str, &str), u64> = BTreeMap::new();
     for report in reports {
-        let Some(culprit) = &report.culprit else {
-            *others.entry((&report.tenant, &report.site)).or_default() += report.series_count;
-            continue;
-        };
+        let Some(culprit) = &report.culprit else { continue };
         match explosions.iter_mut().find(|known| is_same_explosion(known.culprit, culprit)) {
             Some(known) => *known.series_by_site.entry(&report.site).or_default() += report.series_count,
             None => {
@@ -49,10 +83,6 @@ pub(crate) fn problems_of(status: &ClusterStatus) -> Vec<Problem> {
     }
     explosions.sort_by_key(|explosion| Reverse(explosion.series_count()));
     explosions
-        .iter()
-        .map(|explosion| explosion.problem(&SiteLabel::new(&status.site_label)))
-        .chain(problems_of_full_heads(others))
-        .collect()
 }
 
 /// The reports of all ingesters about one culprit.
@@ -68,7 +98,18 @@ impl Explosion<'_> {
         self.series_by_site.values().sum()
     }
 
+    /// The site that has all refused series; empty if there is none.
+    fn only_site(&self) -> &str {
+        self.series_by_site.keys().next().filter(|_| self.series_by_site.len() == 1).copied().unwrap_or_default()
+    }
+
     fn problem(&self, site_label: &SiteLabel) -> Problem {
+        let problem =
+            Problem { remedy: self.drop_command(site_label), ..Problem::new(Check::SeriesExploding, self.text()) };
+        leading_to_cardinality(problem, &self.culprit.tenant, self.only_site())
+    }
+
+    fn text(&self) -> String {
         let Culprit { tenant, job, metric, largest_metric, label, .. } = self.culprit;
         let sites: Vec<&str> = largest_first(&self.series_by_site).into_iter().map(|(site, _)| site).collect();
         let job = job.as_ref().filter(|job| !job.is_empty()).map_or_else(String::new, |job| format!(" of job {job:?}"));
@@ -83,42 +124,44 @@ impl Explosion<'_> {
             label => format!(", with new values of the label {label:?}"),
         };
         let count = self.series_count();
-        let text = format!("{what}{cause}: about {count} of these series are being refused.");
-        let only_site = if let [site] = sites[..] { site } else { "" };
-        let remedy = self.drop_command(site_label, only_site);
-        leading_to_cardinality(Problem { remedy, ..Problem::new(Check::SeriesExploding, text) }, tenant, only_site)
+        format!("{what}{cause}: about {count} of these series are being refused.")
     }
 
-    /// The command that drops the exploding series for a day. An empty `site` stands for all sites.
+    /// The site, the job and the metric of the refused series, as far as they have these in common.
+    fn selector(&self, site_label: &SiteLabel) -> Selector {
+        let Culprit { job, metric, largest_metric, .. } = self.culprit;
+        let of_metric = metric.as_ref().map(|family| {
+            if family == largest_metric || !model::is_legacy_metric_name(family) {
+                return Matcher::equal(METRIC_NAME, largest_metric);
+            }
+            // The series of a histogram or a summary explode together.
+            Matcher::new(MatchOp::Regex, METRIC_NAME, &format!("{family}(_bucket|_sum|_count|_created)?"))
+                .unwrap_or_else(|_| Matcher::equal(METRIC_NAME, largest_metric))
+        });
+        let place = [(site_label.as_str(), self.only_site()), ("job", job.as_deref().unwrap_or_default())];
+        let of_place = place.into_iter().filter(|(_, value)| !value.is_empty());
+        Selector::from(of_place.map(|(name, value)| Matcher::equal(name, value)).chain(of_metric).collect::<Vec<_>>())
+    }
+
+    /// The command that drops the exploding series for a day.
     ///
     /// There is no command unless one metric has the series, and its targets are not new: a drop would then hit healthy metrics.
-    fn drop_command(&self, site_label: &SiteLabel, site: &str) -> Option<String> {
-        let Culprit { tenant, job, metric, largest_metric, label, .. } = self.culprit;
+    fn drop_command(&self, site_label: &SiteLabel) -> Option<String> {
+        let Culprit { tenant, metric, largest_metric, label, .. } = self.culprit;
         // By convention, only the names of recorded series have a colon.
-        if largest_metric.contains(':') || largest_metric.starts_with("ALERTS") {
+        if metric.is_none() || largest_metric.contains(':') || largest_metric.starts_with("ALERTS") {
             return None;
         }
         // Pushed series may name their target without `instance`.
         if !self.culprit.varies_within_target || [site_label.as_str(), "job", "pod", "host"].contains(&label.as_str()) {
             return None;
         }
-        let job = job.as_deref().unwrap_or_default();
-        let of_metric = match metric.as_ref()? {
-            // The series of a histogram or a summary explode together.
-            family if family != largest_metric && model::is_legacy_metric_name(family) => {
-                Matcher::new(MatchOp::Regex, METRIC_NAME, &format!("{family}(_bucket|_sum|_count|_created)?")).ok()?
-            }
-            _ => Matcher::equal(METRIC_NAME, largest_metric),
-        };
-        let of_place = [(site_label.as_str(), site), ("job", job)].into_iter().filter(|(_, value)| !value.is_empty());
-        let matchers: Vec<Matcher> =
-            of_place.map(|(name, value)| Matcher::equal(name, value)).chain([of_metric]).collect();
         let reason = if model::is_legacy_label_name(label) {
             format!("the label {label} explodes")
         } else {
             "too many series".to_owned()
         };
-        let [selector, reason] = [Selector::from(matchers).to_string(), reason].map(|text| shell_word(&text));
+        let [selector, reason] = [self.selector(site_label).to_string(), reason].map(|text| shell_word(&text));
         let tenant =
             if tenant == TenantId::DEFAULT { String::new() } else { format!(" --tenant={}", shell_word(tenant)) };
         Some(format!("ringwood ctl drop add {selector}{tenant} --for=24h --reason={reason}"))
@@ -285,6 +328,21 @@ mod tests {
         assert_eq!(remedy(Culprit { label: "host".to_owned(), ..logins() }), None);
         assert_eq!(remedy(Culprit { varies_within_target: false, ..logins() }), None);
         assert_eq!(remedy(named("user:logins:rate5m", "user:logins:rate5m")), None);
+    }
+
+    #[test]
+    fn a_tenant_and_a_site_get_only_their_own_explosions() {
+        let of_team = Culprit { tenant: "team".to_owned(), ..logins() };
+        let reports =
+            vec![refused("eu", 7, Some(logins())), refused("us", 2, Some(logins())), refused("ap", 5, Some(of_team))];
+        let status = ClusterStatus::from(&StatusReply { nodes: vec![ingester(reports)], ..StatusReply::default() });
+        let selectors = |site: Option<&str>| {
+            let explosions = status.label_explosions(&TenantId::default(), site);
+            Vec::from_iter(explosions.iter().map(|it| it.selector.to_string()))
+        };
+        assert_eq!(selectors(None), [r#"{job="app",__name__="logins_total"}"#]);
+        assert_eq!(selectors(Some("us")), [r#"{cluster="us",job="app",__name__="logins_total"}"#]);
+        assert_eq!(selectors(Some("ap")), [""; 0]);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
 use series::QueryError;
 
+use super::drops::Drops;
 use super::error::BackendError;
 
 /// What the routes for the status and the lifecycle need of a process.
@@ -30,6 +31,11 @@ pub trait StatusBackend {
     /// The combined size of the heads, for some tenants and for all; `None` if it is not known.
     fn head_stats<'a>(&'a self, _tenants: &'a [TenantId]) -> BoxFuture<'a, Result<Option<Heads>, QueryError>> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// The entries of `drop_series` and the label explosions of a tenant. With a site, only the explosions at that site.
+    fn drops<'a>(&'a self, _tenant: &'a TenantId, _site: Option<&'a str>) -> BoxFuture<'a, Result<Drops, QueryError>> {
+        Box::pin(async { Ok(Drops::default()) })
     }
 
     /// The blocks of a tenant and the files of its runs, in any order.

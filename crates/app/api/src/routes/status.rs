@@ -2,6 +2,7 @@
 
 pub(super) mod blocks;
 pub(super) mod cardinality;
+pub(super) mod drops;
 pub(super) mod features;
 pub(super) mod openapi;
 pub(super) mod sites;

@@ -1,5 +1,6 @@
 //! The status of this process and of its cluster.
 
+mod drops;
 mod heads;
 mod notices;
 
@@ -8,7 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::{
-    BackendError, BlockSize, Features, Heads, Intervals, NotReady, Notice, Profile, RuntimeInfo, StatusBackend,
+    BackendError, BlockSize, Drops, Features, Heads, Intervals, NotReady, Notice, Profile, RuntimeInfo, StatusBackend,
     Stored, StoredMetric,
 };
 use cluster_state::{ClusterState, day_of};
@@ -71,6 +72,10 @@ impl StatusBackend for ProcessBackend {
             Ok(Some(Heads { own: heads::sum(replicas(), Some(tenants)), all: heads::sum(replicas(), None) }))
         }
         .boxed()
+    }
+
+    fn drops<'a>(&'a self, tenant: &'a TenantId, site: Option<&'a str>) -> BoxFuture<'a, Result<Drops, QueryError>> {
+        self.drops_of(tenant, site).boxed()
     }
 
     fn blocks<'a>(&'a self, tenant: &'a TenantId) -> BoxFuture<'a, Result<Vec<BlockSize>, QueryError>> {

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use anyhow::Result;
+use cluster_status::DroppedSeries;
 use model::{TenantId, Timestamp};
-use proto::meta::StatusReply;
 use serde_json::json;
-use series_filter::{EntryId, estimate_series};
+use series_filter::EntryId;
 use tenant_settings::{Stored, StoredEntry};
 use yaml::Text;
 
@@ -33,7 +33,7 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
     for StoredEntry { source, tenant, written } in &entries {
         let id = written.compile(tenant.as_ref()).id;
         let has_expired = written.has_expired(now);
-        let [scraped, pushed] = if has_expired { [0, 0] } else { series_of(id, &status) };
+        let dropped = if has_expired { DroppedSeries::default() } else { DroppedSeries::of(id, &status) };
         let until = written.until.map(|time| time.print());
         let author =
             if written.added_by.is_empty() { format!("({})", source.name()) } else { written.added_by.clone() };
@@ -43,14 +43,14 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
             tenant.as_ref().map_or("(all)", TenantId::as_str).to_owned(),
             written.selector.parsed.to_string(),
             or_dash(written.without.join(",")),
-            scraped.saturating_add(pushed).to_string(),
+            dropped.total().to_string(),
             if has_expired { "expired".to_owned() } else { or_dash(until.clone().unwrap_or_default()) },
             author,
             written.reason.clone(),
         ]);
         data.push(json!({
             "id": id.to_string(), "tenant": tenant.as_ref().map(TenantId::as_str), "source": source.name(),
-            "selector": written.selector.text, "without": written.without, "scrapedSeries": scraped, "pushedSeries": pushed,
+            "selector": written.selector.text, "without": written.without, "scrapedSeries": dropped.scraped, "pushedSeries": dropped.pushed,
             "until": until, "hasExpired": has_expired, "addedBy": written.added_by,
             "addedAt": written.added_at.map(|time| time.print()), "reason": written.reason,
         }));
@@ -59,7 +59,7 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
                 .push(format!("Warning: entry {id} keeps the label {}, because that names sites.", state.site_label()));
         }
     }
-    let relabelled: u64 = series_of(EntryId::RELABELLING, &status).into_iter().fold(0, u64::saturating_add);
+    let relabelled = DroppedSeries::of(EntryId::RELABELLING, &status).total();
     let mut lines = vec![if entries.is_empty() {
         "there are no entries".to_owned()
     } else {
@@ -75,14 +75,4 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
         "entries": data, "seriesDroppedByRelabelling": relabelled, "outdatedSites": lagging.outdated, "silentSites": lagging.silent,
     });
     Ok(CommandOutput::good(report, lines.join("\n") + "\n"))
-}
-
-/// The numbers of scraped and of pushed series that an entry drops or sums now.
-fn series_of(id: EntryId, status: &StatusReply) -> [u64; 2] {
-    let rings = status.ring_reports.iter().flat_map(|reports| reports.rings.values());
-    let scraped = rings.filter_map(|report| report.dropped_series.get(&id.0).copied()).fold(0, u64::saturating_add);
-    let processes =
-        status.findings.iter().flat_map(|findings| &findings.processes).filter(|process| !process.is_silent);
-    let samples = processes.flat_map(|process| &process.dropped_pushes).filter(|dropped| dropped.entry == id.0);
-    [scraped, estimate_series(samples.flat_map(|sample| sample.hashes.iter().copied()))]
 }
