@@ -1,5 +1,7 @@
 //! No route shows a tenant anything of other tenants. The routes are those that the router declares.
 
+mod default_tenant;
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
