@@ -13,14 +13,16 @@ import { SiteChoice } from "../sites/parts.tsx";
 import { useAnswer } from "../state/answer.ts";
 import { useParameter } from "../state/location.ts";
 import { AtRest } from "../storage/at-rest.tsx";
-import { Explosions } from "../storage/explosions.tsx";
+import { Drops } from "../storage/drops.tsx";
 import { LastUse } from "../storage/last-use.tsx";
 import { readUses, type Usage } from "../storage/usage.ts";
 import { bytes, count, whole } from "../text/number.ts";
-import { labelName, quote, selector, withMatcher } from "../text/series.ts";
+import { labelName, quote, withMatcher } from "../text/series.ts";
 import { formatTime, startOfUtcDay, utcDay } from "../text/time.ts";
 
 const DAY = 86400;
+/** Without a selector, an operator's total would include the other tenants, which the tables do not have. */
+const ALL_SERIES = '{__name__!=""}';
 
 export default function CardinalityPage() {
   const [match, setMatch] = useParameter("match");
@@ -29,10 +31,10 @@ export default function CardinalityPage() {
   const [now] = useState(() => Math.floor(Date.now() / 1000));
   const [site] = useParameter("site");
   const fleet = useFleet();
-  const selected = site ? withMatcher(match, `${labelName(fleet.label)}=${quote(site)}`) : match;
+  const selected = site ? withMatcher(match, equality(fleet.label, site)) : match;
   // The series of a site can't be selected before the label of sites is known.
   const path = site && !fleet.label ? null : "status/tsdb";
-  const parameters = { limit, "match[]": selected ? [selected] : [] };
+  const parameters = { limit, "match[]": selected || ALL_SERIES };
   const today = useAnswer<TsdbStatus>(path, date ? { ...parameters, date } : parameters);
   // The server explains what is wrong with an invalid date.
   const start = date ? startOfUtcDay(date) : now;
@@ -40,11 +42,10 @@ export default function CardinalityPage() {
   // What was beyond the limit yesterday may be within it today.
   const yesterday = useAnswer<TsdbStatus>(earlier && path, { ...parameters, limit: Math.min(10_000, Number(limit) * 20), ...earlier });
   const usage = useAnswer<Usage>("status/metric_usage");
-  // Counting a day takes a while, and the last answer is that of another one.
-  const data = date && today.isLoading ? undefined : today.answer?.data;
-  const before = yesterday.isLoading ? undefined : yesterday.answer?.data;
+  const data = today.answer?.data;
+  const before = yesterday.answer?.data;
   const dayBefore = date ? "the day before" : "yesterday";
-  const counted = usage.isLoading ? undefined : usage.answer?.data;
+  const counted = usage.answer?.data;
   const used = useMemo(() => counted && { since: counted.since, uses: readUses(counted) }, [counted]);
   const narrow = (matcher: string) => setMatch(withMatcher(match, matcher));
   const delta = (rows: Count[] | undefined, row: Count) => {
@@ -65,7 +66,8 @@ export default function CardinalityPage() {
             share: 55,
             order: (row) => row.name,
             cell: (row) =>
-              narrowing ? (
+              // A label that all series have narrows nothing. The selector may have it already, and must not name a metric twice.
+              narrowing && row.value !== data?.headStats.numSeries ? (
                 <button type="button" class="plain code" title="Only these series" onClick={() => narrow(narrowing(row.name))}>
                   <Wrapped text={row.name} />
                 </button>
@@ -87,7 +89,7 @@ export default function CardinalityPage() {
         <SiteChoice fleet={fleet} />
         <Filter value={match} change={setMatch} placeholder='Only series like {job="api"}' label="Selector" />
         <label>
-          Day (UTC) <input type="date" value={date} max={utcDay(now)} onChange={(event) => setDate(event.currentTarget.value)} />
+          Day (UTC) <input type="date" value={date} max={utcDay(now)} onInput={(event) => setDate(event.currentTarget.value)} />
         </label>
         {date && (
           <button type="button" onClick={() => setDate("")}>
@@ -102,9 +104,9 @@ export default function CardinalityPage() {
             ))}
           </select>
         </label>
-        {selected && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${selected})`, "table")}>Query these series</PageLink>}
+        {selected && path && !date && <PageLink page="query" parameters={queryParameters(`count by (__name__) (${selected})`, "table")}>Query these series</PageLink>}
       </div>
-      <Explosions />
+      <Drops site={site} />
       <Failure error={today.error} again={today.again} />
       {path === null && <Remarks warnings={fleet.warnings} />}
       <Remarks warnings={today.answer?.warnings} infos={today.answer?.infos} />
@@ -121,13 +123,13 @@ export default function CardinalityPage() {
           </p>
           {data.headStats.numSeries === 0 && !selected && !date && <TenantRemark>has no series.</TenantRemark>}
           <div class="columns">
-            {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => `__name__=${quote(name)}`, {
+            {table("Series of each metric", data.seriesCountByMetricName, before?.seriesCountByMetricName, "Metric", (name) => equality("__name__", name), {
               title: "Last query",
               cell: ({ name }) => <LastUse uses={used?.uses} name={name} />,
             })}
             {table("Series of each label value", data.seriesCountByLabelValuePair, before?.seriesCountByLabelValuePair, "Label", (pair) => {
               const at = pair.indexOf("=");
-              return selector({ [pair.slice(0, at)]: pair.slice(at + 1) }).slice(1, -1);
+              return equality(pair.slice(0, at), pair.slice(at + 1));
             })}
             {table("Values of each label", data.labelValueCountByLabelName, before?.labelValueCountByLabelName, "Label")}
             {table("Memory of each label", data.memoryInBytesByLabelName, before?.memoryInBytesByLabelName, "Label")}
@@ -141,6 +143,10 @@ export default function CardinalityPage() {
       {used && <p class="quiet">The queries of all queriers and of rules are counted since {formatTime(Math.round(used.since))}.</p>}
     </>
   );
+}
+
+function equality(label: string, value: string): string {
+  return `${labelName(label)}=${quote(value)}`;
 }
 
 function Growth({ value }: { value: number }) {

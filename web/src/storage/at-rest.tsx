@@ -24,13 +24,12 @@ export interface Storage {
 /** `usage` is missing while it is not known which metrics are used. */
 export function AtRest({ limit, usage }: { limit: string; usage?: { since: number; uses: Uses } }) {
   const { answer, error, again, isLoading } = useAnswer<Storage>("status/storage", { limit });
-  // The last answer may be that of another tenant.
-  const storage = isLoading ? undefined : answer?.data;
+  const storage = answer?.data;
   return (
     <section>
       <h2>Bytes at rest</h2>
       <Failure error={error} again={again} />
-      {isLoading && <p class="quiet">Measuring…</p>}
+      {isLoading && !storage && <p class="quiet">Measuring…</p>}
       {storage && (
         <>
           <Remarks warnings={answer?.warnings} infos={answer?.infos} />

@@ -1,4 +1,4 @@
-/** Bytes at rest, unused metrics and deletions. The answers are made up, since a server needs weeks to have such ones. */
+/** Cardinality, explosions, bytes at rest, unused metrics and deletions. Most answers are made up, since a server needs weeks to have such ones. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -8,15 +8,85 @@ import { open, sees } from "./open.js";
 
 const GIB = 2 ** 30;
 
-/** Answers a status route with what `data` returns for the request's tenant. */
+/** Answers a status route with what `data` returns for the request's tenant and parameters. */
 function answer(page, path, data) {
-  return page.route(`**/api/v1/status/${path}*`, (route) => route.fulfill({ json: { status: "success", data: data(route.request().headers()["x-scope-orgid"]) } }));
+  return page.route(`**/api/v1/status/${path}*`, (route) => route.fulfill({ json: { status: "success", data: data(route.request().headers()["x-scope-orgid"], new URL(route.request().url()).searchParams) } }));
 }
 
 /** Makes the page ask again. */
 function refresh(page) {
   return page.evaluate(() => dispatchEvent(new Event("ready")));
 }
+
+test("an explosion is shown for its site and tenant, until an entry takes the place of its command", () =>
+  open("status", async (page) => {
+    const text = 'The metric "logins_total" at site "eu" fills the heads.';
+    const command = `ringwood ctl drop add '{cluster="eu",__name__="logins_total"}'`;
+    let drops = { entries: [], explosions: [{ text, command, entry: null }] };
+    const isOwn = (tenant = "anonymous", parameters) => tenant === "anonymous" && (parameters.get("site") ?? "eu") === "eu";
+    await answer(page, "drops", (...request) => (isOwn(...request) ? drops : { entries: [], explosions: [] }));
+    const sender = (cluster) => ({ labels: { cluster }, state: "onTime", latenessSeconds: 1, ring: { name: cluster, targets: 2, series: 319, versions: [] } });
+    await answer(page, "sites", () => ({ label: "cluster", senders: ["eu", "us"].map(sender), refused: [], removed: [] }));
+    await page.getByRole("navigation").getByRole("link", { name: "Cardinality" }).click();
+    await sees(page, command);
+    await page.getByRole("combobox", { name: "Site" }).selectOption("us");
+    await page.getByText(text).waitFor({ state: "detached" });
+    await page.getByRole("combobox", { name: "Site" }).selectOption("eu");
+    await sees(page, command);
+
+    await page.getByRole("button", { name: "Tenant anonymous" }).click();
+    await page.getByRole("dialog").getByLabel("Tenant").fill("anonymous");
+    const withTenant = page.waitForResponse((response) => response.url().includes("status/drops") && response.request().headers()["x-scope-orgid"] === "anonymous");
+    await page.keyboard.press("Enter");
+    await withTenant;
+    await page.keyboard.press("Escape");
+    await sees(page, command);
+
+    const entry = { id: "00c0ffee00000000", selector: '{cluster="eu",__name__="logins_total"}', without: [], reason: "the label user explodes", until: "2026-01-03T03:00:00Z", series: 30_000 };
+    drops = { entries: [entry], explosions: [{ text, command: null, entry: entry.id }] };
+    await refresh(page);
+    await sees(page, `The entry ${entry.id} covers this explosion.`);
+    assert.equal(await page.getByText("ringwood ctl drop add").count(), 0);
+    await looksRight(page, "cardinality-drops");
+
+    await page.getByRole("navigation").getByRole("link", { name: "Sites" }).click();
+    await page.getByRole("table", { name: "Sites" }).waitFor();
+    const cells = page.getByRole("table", { name: "Dropped or summed series" }).locator("td");
+    await cells.first().waitFor();
+    assert.deepEqual(await cells.allTextContents(), [entry.selector, "drops", "30,000", "2026-01-03 03:00:00 UTC", entry.reason, entry.id]);
+  }));
+
+test("the total of cardinality has no series of other tenants", () =>
+  open("status", async (page) => {
+    const lists = { seriesCountByMetricName: [], labelValueCountByLabelName: [], memoryInBytesByLabelName: [], seriesCountByLabelValuePair: [] };
+    // The heads of the whole cluster answer a request without a selector.
+    await answer(page, "tsdb", (_, parameters) => ({ ...lists, headStats: { numSeries: parameters.has("match[]") ? 7 : 9000, numLabelPairs: 3 } }));
+    await page.getByRole("navigation").getByRole("link", { name: "Cardinality" }).click();
+    await sees(page, "7 series in the last three hours");
+  }));
+
+test("no click makes a selector that names its metric twice", () =>
+  open("cardinality?match=up", async (page) => {
+    const row = (table, text) => page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: text });
+    for (const [table, text] of [["Series of each metric", "up"], ["Series of each label value", "__name__=up"]]) {
+      await row(table, text).waitFor();
+      assert.equal(await row(table, text).getByRole("button").count(), 0);
+    }
+    await page.getByLabel("Selector").fill('{__name__=~"up|node_load1"}');
+    await page.getByRole("button", { name: "__name__=node_load1" }).click();
+    await sees(page, "1 series in the last three hours");
+    await page.getByRole("link", { name: "Query these series" }).click();
+    await page.getByRole("cell", { name: "node_load1" }).waitFor();
+  }));
+
+test("a refresh keeps a day that is half typed", () =>
+  open("cardinality", async (page) => {
+    await sees(page, "in the last three hours");
+    await page.getByLabel("Day (UTC)").pressSequentially("0229");
+    await Promise.all([page.waitForResponse("**/status/tsdb*"), refresh(page)]);
+    await page.keyboard.type("2020");
+    await sees(page, "0 series on 2020-02-29");
+  }));
 
 test("metrics that nothing has read get a command that drops them, or a retention rule", () =>
   open("cardinality?limit=10", async (page) => {
@@ -48,6 +118,9 @@ test("metrics that nothing has read get a command that drops them, or a retentio
     await page.getByLabel("Keep for").selectOption("30");
     await sees(page, `_bucket"}: 30d'`);
     await sees(page, "This frees nothing yet.");
+    // A refresh keeps the choices.
+    await Promise.all([page.waitForResponse("**/status/storage*"), refresh(page)]);
+    await sees(page, `_bucket"}: 30d'`);
     await page.getByRole("button", { name: "Drop", exact: true }).click();
     await sees(page, `drop add --tenant=team-b '{__name__=~"apiserver_request_sli_duration_seconds_bucket"}'`);
     await sees(page, "This saves about 1.07 GiB a day");
