@@ -7,6 +7,7 @@ use futures::future::BoxFuture;
 use model::{TenantId, Timestamp};
 use series::QueryError;
 
+use super::drops::Drops;
 use super::error::BackendError;
 
 /// What the routes for the status and the lifecycle need of a process.
@@ -27,12 +28,14 @@ pub trait StatusBackend {
         Box::pin(async { Vec::new() })
     }
 
-    /// The combined size of the heads, for some tenants or for all; `None` if it is not known.
-    fn head_stats<'a>(
-        &'a self,
-        _tenants: Option<&'a [TenantId]>,
-    ) -> BoxFuture<'a, Result<Option<HeadStats>, QueryError>> {
+    /// The combined size of the heads, for some tenants and for all; `None` if it is not known.
+    fn head_stats<'a>(&'a self, _tenants: &'a [TenantId]) -> BoxFuture<'a, Result<Option<Heads>, QueryError>> {
         Box::pin(async { Ok(None) })
+    }
+
+    /// The entries of `drop_series` and the label explosions of a tenant. With a site, only the explosions at that site.
+    fn drops<'a>(&'a self, _tenant: &'a TenantId, _site: Option<&'a str>) -> BoxFuture<'a, Result<Drops, QueryError>> {
+        Box::pin(async { Ok(Drops::default()) })
     }
 
     /// The blocks of a tenant and the files of its runs, in any order.
@@ -114,6 +117,15 @@ pub enum Profile {
     Cpu(std::time::Duration),
     /// The memory in use.
     Heap,
+}
+
+/// What the heads have at one moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Heads {
+    /// The part of the tenants that were asked for.
+    pub own: HeadStats,
+    /// The sum of all tenants.
+    pub all: HeadStats,
 }
 
 /// The size of the heads.
