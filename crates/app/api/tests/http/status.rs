@@ -36,6 +36,7 @@ fn status_endpoints_return_the_state_of_the_process() {
         ("query_exemplars?query=x&start=1600000000000&end=1600000060000", "[]"),
         ("format_query?query=sum(x)by(a)", r#""sum by (a) (x)""#),
         ("parse_query?query=1", r#"{"type":"numberLiteral","val":"1"}"#),
+        ("parse_query?query=1&texts=true", r#"{"type":"numberLiteral","val":"1","text":"1"}"#),
     ] {
         server.check_data(&format!("/api/v1/{path}"), data);
     }

@@ -1,4 +1,5 @@
-//! The syntax tree of an expression as JSON. As in Prometheus, members are sorted by key.
+//! The syntax tree of an expression as JSON. As in Prometheus, members are sorted by key. Those of
+//! [`texts`] follow them.
 
 use go_compat::format_float;
 use model::Matcher;
@@ -8,15 +9,27 @@ use promql::ast::{
     Subquery, TimeShift, VectorMatching, VectorSelector,
 };
 
+use super::texts;
 use crate::json::{Json, ToJson};
 
 /// An expression that is written as a node of the tree.
-pub(super) struct Node<'a>(pub(super) &'a Expr);
+#[derive(Clone, Copy)]
+pub(super) struct Node<'a> {
+    pub(super) expr: &'a Expr,
+    /// Whether this node and its descendants include their texts.
+    pub(super) has_texts: bool,
+}
+
+impl<'a> Node<'a> {
+    fn child(self, expr: &'a Expr) -> Self {
+        Self { expr, ..self }
+    }
+}
 
 impl ToJson for Node<'_> {
     fn write(&self, json: &mut Json) {
         json.open_object();
-        match self.0 {
+        match self.expr {
             Expr::Number(number) => write_number(json, number),
             Expr::String(string) => {
                 json.member("type", "stringLiteral");
@@ -24,19 +37,22 @@ impl ToJson for Node<'_> {
             }
             Expr::Vector(selector) => write_selector(json, selector, None),
             Expr::Matrix(MatrixSelector { selector, range, .. }) => write_selector(json, selector, Some(range)),
-            Expr::Subquery(subquery) => write_subquery(json, subquery),
-            Expr::Call(call) => write_call(json, call),
-            Expr::Aggregation(aggregation) => write_aggregation(json, aggregation),
-            Expr::Binary(binary) => write_binary(json, binary),
+            Expr::Subquery(subquery) => write_subquery(json, *self, subquery),
+            Expr::Call(call) => write_call(json, *self, call),
+            Expr::Aggregation(aggregation) => write_aggregation(json, *self, aggregation),
+            Expr::Binary(binary) => write_binary(json, *self, binary),
             Expr::Unary(unary) => {
-                json.member("expr", Node(&unary.expr));
+                json.member("expr", self.child(&unary.expr));
                 json.member("op", unary.sign.as_str());
                 json.member("type", "unaryExpr");
             }
             Expr::Paren(paren) => {
-                json.member("expr", Node(&paren.expr));
+                json.member("expr", self.child(&paren.expr));
                 json.member("type", "parenExpr");
             }
+        }
+        if self.has_texts {
+            texts::write(json, self.expr);
         }
         json.close_object();
     }
@@ -62,8 +78,8 @@ fn write_selector(json: &mut Json, selector: &VectorSelector, range: Option<&Dur
     json.member("type", if range.is_some() { "matrixSelector" } else { "vectorSelector" });
 }
 
-fn write_subquery(json: &mut Json, subquery: &Subquery) {
-    json.member("expr", Node(&subquery.expr));
+fn write_subquery(json: &mut Json, node: Node<'_>, subquery: &Subquery) {
+    json.member("expr", node.child(&subquery.expr));
     write_offset(json, &subquery.shift);
     write_duration(json, "range", "rangeExpr", &subquery.range);
     json.member("startOrEnd", start_or_end(&subquery.shift));
@@ -72,8 +88,8 @@ fn write_subquery(json: &mut Json, subquery: &Subquery) {
     json.member("type", "subquery");
 }
 
-fn write_call(json: &mut Json, call: &Call) {
-    json.key("args").list(call.args.iter().map(Node));
+fn write_call(json: &mut Json, node: Node<'_>, call: &Call) {
+    json.key("args").list(call.args.iter().map(|arg| node.child(arg)));
     json.key("func").object(|json| {
         json.key("argTypes").list(call.function.args.iter().map(|value_type| value_type.as_str()));
         json.member("name", call.function.name);
@@ -83,21 +99,21 @@ fn write_call(json: &mut Json, call: &Call) {
     json.member("type", "call");
 }
 
-fn write_aggregation(json: &mut Json, aggregation: &Aggregation) {
-    json.member("expr", Node(&aggregation.expr));
+fn write_aggregation(json: &mut Json, node: Node<'_>, aggregation: &Aggregation) {
+    json.member("expr", node.child(&aggregation.expr));
     json.member("grouping", aggregation.grouping.labels.as_slice());
     json.member("op", aggregation.op.as_str());
-    json.member("param", aggregation.param.as_deref().map(Node));
+    json.member("param", aggregation.param.as_deref().map(|param| node.child(param)));
     json.member("type", "aggregation");
     json.member("without", aggregation.grouping.without);
 }
 
-fn write_binary(json: &mut Json, binary: &Binary) {
+fn write_binary(json: &mut Json, node: Node<'_>, binary: &Binary) {
     json.member("bool", binary.returns_bool);
-    json.member("lhs", Node(&binary.left));
+    json.member("lhs", node.child(&binary.left));
     json.member("matching", binary.matching.as_deref());
     json.member("op", binary.op.as_str());
-    json.member("rhs", Node(&binary.right));
+    json.member("rhs", node.child(&binary.right));
     json.member("type", "binaryExpr");
 }
 
@@ -182,10 +198,14 @@ mod tests {
     use super::*;
     use crate::json::to_bytes;
 
+    fn tree_of(text: &str) -> String {
+        let expr = promql::parse(text, &ParseOptions::ALL).unwrap();
+        String::from_utf8(to_bytes(Node { expr: &expr, has_texts: false })).unwrap()
+    }
+
     #[track_caller]
     fn check(text: &str, expected: &str) {
-        let expr = promql::parse(text, &ParseOptions::ALL).unwrap();
-        assert_eq!(String::from_utf8(to_bytes(Node(&expr))).unwrap(), expected, "{text}");
+        assert_eq!(tree_of(text), expected, "{text}");
     }
 
     #[test]
@@ -207,28 +227,26 @@ mod tests {
                 r#"{{"bool":true,"lhs":{{"args":[{one}],"func":{{"argTypes":["scalar"],"name":"vector","returnType":"vector","variadic":0}},"type":"call"}},"matching":null,"op":"\u003c","rhs":{one},"type":"binaryExpr"}}"#
             ),
         );
-        let a =
-            |name: &str| String::from_utf8(to_bytes(Node(&promql::parse(name, &ParseOptions::ALL).unwrap()))).unwrap();
         check(
             "a * on(c) group_left(d) fill(2) b",
             &format!(
                 r#"{{"bool":false,"lhs":{},"matching":{{"card":"many-to-one","fillValues":{{"lhs":2,"rhs":2}},"include":["d"],"labels":["c"],"on":true}},"op":"*","rhs":{},"type":"binaryExpr"}}"#,
-                a("a"),
-                a("b")
+                tree_of("a"),
+                tree_of("b")
             ),
         );
         check(
             "topk without(c) (1, a)",
             &format!(
                 r#"{{"expr":{},"grouping":["c"],"op":"topk","param":{one},"type":"aggregation","without":true}}"#,
-                a("a")
+                tree_of("a")
             ),
         );
         check(
             "a[5m:]",
             &format!(
                 r#"{{"expr":{},"offset":0,"offsetExpr":null,"range":300000,"rangeExpr":null,"startOrEnd":null,"step":0,"stepExpr":null,"timestamp":null,"type":"subquery"}}"#,
-                a("a")
+                tree_of("a")
             ),
         );
     }
@@ -236,8 +254,7 @@ mod tests {
     #[test]
     fn the_deepest_expression_can_be_written() {
         let text = vec!["1"; promql::MAX_OPERATORS as usize].join("+");
-        let expr = promql::parse(&text, &ParseOptions::ALL).unwrap();
-        assert!(to_bytes(Node(&expr)).len() > 100_000);
+        assert!(tree_of(&text).len() > 100_000);
     }
 
     #[test]
