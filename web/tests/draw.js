@@ -20,7 +20,7 @@ const result = Array.from({ length: SERIES }, (_, series) => ({
 }));
 const answers = {
   query_range: JSON.stringify({ status: "success", data: { resultType: "matrix", result } }),
-  parse_query: JSON.stringify({ status: "success", data: { type: "numberLiteral", val: "1" } }),
+  parse_query: JSON.stringify({ status: "success", data: { type: "numberLiteral", val: "1", text: "1" } }),
 };
 const types = { js: "text/javascript", css: "text/css", html: "text/html" };
 const server = createServer((request, response) => {

@@ -6,7 +6,7 @@ import { useGrowing } from "../parts/growing.tsx";
 import { SeriesName } from "../parts/basics.tsx";
 import type { Unit } from "../text/unit.ts";
 import { notationOf } from "./notation.ts";
-import type { Line } from "./plot.ts";
+import { chosenLines, type Line } from "./plot.ts";
 
 export function Legend({ lines, unit, chosen, choose }: { lines: Line[]; unit: Unit | null; chosen: ReadonlySet<string>; choose: (names: Set<string>) => void }) {
   const write = useMemo(() => {
@@ -15,6 +15,7 @@ export function Legend({ lines, unit, chosen, choose }: { lines: Line[]; unit: U
     return (value: number | null) => (value === null ? "" : notation(value));
   }, [lines, unit?.base, unit?.isPerSecond]);
   const { shown, end } = useGrowing(lines, null, 50);
+  const drawn = useMemo(() => new Set(chosenLines(lines, chosen)), [lines, chosen]);
   const click = (name: string, isAdded: boolean) => {
     const next = isAdded ? new Set(chosen) : new Set<string>();
     if (isAdded ? next.has(name) : chosen.size === 1 && chosen.has(name)) next.delete(name);
@@ -27,7 +28,7 @@ export function Legend({ lines, unit, chosen, choose }: { lines: Line[]; unit: U
         <button
           key={`${line.isDashed}${line.name}`}
           type="button"
-          aria-pressed={chosen.size === 0 || chosen.has(line.name)}
+          aria-pressed={drawn.has(line)}
           title="Click: only this line. Ctrl and click: add or remove it."
           onClick={(event) => click(line.name, event.ctrlKey || event.metaKey)}
         >

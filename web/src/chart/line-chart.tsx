@@ -12,7 +12,7 @@ import type { Unit } from "../text/unit.ts";
 import { themeColour, useTheme } from "./colours.ts";
 import { extentOf, limits } from "./extent.ts";
 import { type Notation, notationOf, written } from "./notation.ts";
-import { isolated, type Line, type Plot, stack } from "./plot.ts";
+import { chosenLines, isolated, type Line, type Plot, stack } from "./plot.ts";
 import { drawRaster } from "./raster.ts";
 import { tipPlace } from "./tip.ts";
 
@@ -29,7 +29,7 @@ export interface ChartOptions {
 interface Props extends ChartOptions {
   plot: Plot;
   unit: Unit | null;
-  /** The lines that are drawn; all if it is empty. */
+  /** The lines that are drawn; all if it names none of them. */
   chosen?: ReadonlySet<string>;
   zoom?: (start: number, end: number) => void;
   label: string;
@@ -80,7 +80,7 @@ export function LineChart(props: Props) {
   const theme = useTheme();
   const width = useWidth(place);
   const { lines, columns, extent } = useMemo(() => {
-    const lines = chosen?.size ? plot.lines.filter((line) => chosen.has(line.name)) : plot.lines;
+    const lines = chosenLines(plot.lines, chosen);
     const columns = isStacked ? stack(lines) : lines.map((line) => line.values);
     return { lines, columns, extent: extentOf(columns) };
   }, [plot, chosen, isStacked]);

@@ -58,6 +58,12 @@ export function toPlot(result: RangeSeries[], range: Range, isDashed = false): P
   return { times, lines };
 }
 
+/** The lines with the chosen names; all lines if none of them is chosen, so that a chart is never empty for a choice that it no longer offers. */
+export function chosenLines(lines: Line[], chosen: ReadonlySet<string> | undefined): Line[] {
+  const found = lines.filter((line) => chosen?.has(line.name));
+  return found.length > 0 ? found : lines;
+}
+
 /** Sums of each line and those before it, for a stacked chart. Gaps count as 0. */
 export function stack(lines: Line[]): (number | null)[][] {
   const sums: number[] = new Array(lines[0]?.values.length ?? 0).fill(0);

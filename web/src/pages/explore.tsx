@@ -1,13 +1,15 @@
 /** The metrics of a job or instance as small graphs. */
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 
-import type { Metadata, QueryResult, RangeSeries } from "../api/types.ts";
+import { ask } from "../api/client.ts";
+import type { Labels, RangeSeries } from "../api/types.ts";
 import { LineChart } from "../chart/line-chart.tsx";
 import { lastRange, type Range, toPlot } from "../chart/plot.ts";
-import { Choice, Code, Failure, Filter, PageLink, queryParameters } from "../parts/basics.tsx";
+import { Choice, Code, Failure, Filter, PageLink, queryParameters, Remarks } from "../parts/basics.tsx";
 import { useGrowing } from "../parts/growing.tsx";
-import { useAnswer } from "../state/answer.ts";
+import { askMetadata, isCounter } from "../query/metadata.ts";
+import { useAnswer, useOutcome } from "../state/answer.ts";
 import { setParameters, useParameter } from "../state/location.ts";
 import { formatDuration, parseDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
@@ -16,8 +18,11 @@ import { selector } from "../text/series.ts";
 import { perSecond, unitOfMetric } from "../text/unit.ts";
 
 const POINTS = 100;
-/** A graph with more lines is not readable at this size. */
-const MAX_LINES = 20;
+/** The most lines of one graph, and the most instances in the list. A note says when there are more. */
+const MAX_LINES = 200;
+const MAX_INSTANCES = 1000;
+/** The server's warning that a result has reached the limit of its request. */
+const TRUNCATED = "results truncated due to limit";
 /** The shortest range of rates, which has several samples at the usual intervals. */
 const MIN_RATE = 120;
 
@@ -26,25 +31,19 @@ export default function ExplorePage() {
   const [instance, setInstance] = useParameter("instance");
   const [filter, setFilter] = useParameter("search");
   const [length, setLength] = useParameter("range", "1h");
-  const [now] = useState(() => Math.floor(Date.now() / 1000));
   const range = useMemo((): Range => {
     const seconds = parseDuration(length) ?? 3600;
-    return lastRange(seconds, Math.max(1, Math.round(seconds / POINTS)), now);
-  }, [length, now]);
+    return lastRange(seconds, Math.max(1, Math.round(seconds / POINTS)), Math.floor(Date.now() / 1000));
+  }, [length, job, instance]);
   const labels = { ...(job && { job }), ...(instance && { instance }) };
   const chosen = job || instance ? [selector(labels)] : [];
   const time = { start: range.start, end: range.end };
   const jobs = useAnswer<string[]>("label/job/values", time);
-  const instances = useAnswer<string[]>("label/instance/values", { ...time, "match[]": job ? [selector({ job })] : [], limit: 1000 });
+  const instances = useAnswer<string[]>("label/instance/values", { ...time, "match[]": job ? [selector({ job })] : [], limit: MAX_INSTANCES });
   const names = useAnswer<string[]>(chosen.length ? "label/__name__/values" : null, { ...time, "match[]": chosen });
-  const metadata = useAnswer<Record<string, Metadata[]>>("metadata", { limit: 5000, limit_per_metric: 1 });
   // Buckets alone say little: the sum and the count of a histogram are there, too.
   const found = search(filter, names.answer?.data ?? [], (name) => ({ texts: [name] })).filter((name) => !name.endsWith("_bucket"));
   const { shown, end } = useGrowing(found, `${job} ${instance} ${filter}`, 12);
-  const about = (name: string) => {
-    const all = metadata.answer?.data ?? {};
-    return (all[name] ?? all[name.replace(/_(count|sum|total)$/, "")])?.[0];
-  };
   return (
     <>
       <div class="controls">
@@ -53,25 +52,26 @@ export default function ExplorePage() {
           Job
           <select value={job} onChange={(event) => setParameters({ job: event.currentTarget.value, instance: "" })}>
             <option value="">choose one</option>
-            {jobs.answer?.data.map((each) => <option key={each}>{each}</option>)}
+            <Options values={jobs.answer?.data} chosen={job} />
           </select>
         </label>
         <label class="field">
           Instance
           <select value={instance} onChange={(event) => setInstance(event.currentTarget.value)}>
             <option value="">all</option>
-            {instances.answer?.data.map((each) => <option key={each}>{each}</option>)}
+            <Options values={instances.answer?.data} chosen={instance} />
           </select>
         </label>
         <Filter value={filter} change={setFilter} placeholder="Name of a metric" />
         <Choice label="Range" value={length} options={[["15m", "15m"], ["1h", "1h"], ["6h", "6h"], ["1d", "1d"], ["1w", "1w"]]} change={setLength} />
         {names.answer && <span class="quiet">{count(found.length, "metric")}</span>}
       </div>
-      <Failure error={jobs.error ?? names.error} again={names.again} />
+      <Failure error={jobs.error ?? instances.error ?? names.error} again={() => [jobs, instances, names].forEach((each) => each.again())} />
+      <Remarks warnings={reworded(instances.answer?.warnings, `Only the first ${count(MAX_INSTANCES, "instance")} are listed.`)} />
       {chosen.length === 0 && <p class="quiet">Choose a job or an instance to see its metrics.</p>}
       <div class="wall">
         {shown.map((name) => (
-          <SmallGraph key={name} name={name} labels={labels} range={range} about={about(name)} />
+          <SmallGraph key={name} name={name} labels={labels} range={range} />
         ))}
       </div>
       {end}
@@ -79,23 +79,39 @@ export default function ExplorePage() {
   );
 }
 
-function SmallGraph({ name, labels, range, about }: { name: string; labels: Record<string, string>; range: Range; about?: Metadata }) {
-  const isCounter = about ? about.type === "counter" || /_(count|sum)$/.test(name) : /_(total|count|sum)$/.test(name);
+/** The options of a list. The chosen value is among them also while they load, and if it has no series in the range. */
+function Options({ values = [], chosen }: { values?: string[]; chosen: string }) {
+  return <>{(!chosen || values.includes(chosen) ? values : [chosen, ...values]).map((each) => <option key={each} value={each}>{each}</option>)}</>;
+}
+
+/** Replaces the server's warning about a limit with a sentence that says what is missing. */
+function reworded(warnings: string[] = [], truncated: string): string[] {
+  return warnings.map((warning) => (warning === TRUNCATED ? truncated : warning));
+}
+
+function SmallGraph({ name, labels, range }: { name: string; labels: Labels; range: Range }) {
   const series = selector({ __name__: name, ...labels });
-  const query = isCounter ? `rate(${series}[${formatDuration(Math.max(MIN_RATE, range.step * 4))}])` : series;
-  const { answer, error } = useAnswer<QueryResult>("query_range", { query, ...range, limit: MAX_LINES, unlisted: true });
-  const unit = unitOfMetric(name, { [name]: about?.unit });
-  const plot = useMemo(() => toPlot((answer?.data.result ?? []) as RangeSeries[], range), [answer]);
+  const { answer, error, again } = useOutcome(JSON.stringify([series, range]), async (signal) => {
+    const about = await askMetadata(name, signal);
+    const isRate = isCounter(name, about);
+    const query = isRate ? `rate(${series}[${formatDuration(Math.max(MIN_RATE, range.step * 4))}])` : series;
+    const { data, warnings } = await ask<{ result: RangeSeries[] }>("query_range", { query, ...range, limit: MAX_LINES, columns: true, unlisted: true }, signal);
+    const unit = unitOfMetric(name, { [name]: about?.unit });
+    return { about, isRate, query, warnings, plot: toPlot(data.result, range), unit: isRate ? perSecond(unit) : about?.type === "histogram" ? null : unit };
+  });
+  const empty = useMemo(() => toPlot([], range), [range]);
+  const { about, isRate, query = series, warnings, plot = empty, unit = null } = answer ?? {};
   return (
     <section>
       <PageLink page="query" parameters={queryParameters(query)}>
         <Code text={name} />
       </PageLink>
       <div class="quiet" title={about?.help}>
-        {[isCounter ? "per second" : about?.type, about?.help].filter(Boolean).join(" · ")}
+        {answer ? [isRate ? "per second" : about?.type, about?.help].filter(Boolean).join(" · ") : !error && "Loading…"}
       </div>
-      <Failure error={error} />
-      <LineChart label={name} plot={plot} unit={about?.type === "histogram" && !isCounter ? null : isCounter ? perSecond(unit) : unit} height={140} />
+      <Failure error={error} again={again} />
+      <Remarks warnings={reworded(warnings, `Only the first ${count(MAX_LINES, "series", "series")} are drawn. The name of the metric leads to all of them.`)} />
+      <LineChart label={name} plot={plot} unit={unit} height={140} />
     </section>
   );
 }

@@ -4,23 +4,18 @@ import { useEffect, useState } from "preact/hooks";
 
 import { ShortLink } from "../parts/short-link.tsx";
 import { Panel } from "../query/panel.tsx";
-import { NEW_PANEL, type PanelState, readPanels, writePanels } from "../query/panel-state.ts";
+import { changed, NEW_PANEL, type PanelState, readPanels, writePanels } from "../query/panel-state.ts";
 import { pageAddress, useLocation, visit } from "../state/location.ts";
 import { parseDuration } from "../text/duration.ts";
 
 const REFRESH = ["", "5s", "10s", "30s", "1m", "5m"];
 
-/** In seconds, to the millisecond, which is what the server knows. */
-function currentTime(): number {
-  return Date.now() / 1000;
-}
-
 export default function QueryPage() {
   const { parameters } = useLocation();
   const panels = readPanels(parameters);
   const refresh = parameters.get("refresh") ?? "";
-  const [now, setNow] = useState(currentTime);
-  const update = () => setNow(currentTime());
+  const [round, setRound] = useState(0);
+  const update = () => setRound((count) => count + 1);
 
   useEffect(() => {
     const seconds = parseDuration(refresh);
@@ -58,9 +53,9 @@ export default function QueryPage() {
         <Panel
           key={index}
           state={panel}
-          now={now}
+          round={round}
           hasFocus={index === panels.length - 1 && !panel.expression}
-          change={(change) => replace(index, { ...panel, ...change })}
+          change={(change) => replace(index, changed(panel, change))}
           run={update}
           duplicate={() => replace(index, panel, panel)}
           remove={panels.length > 1 ? () => replace(index) : undefined}

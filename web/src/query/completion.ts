@@ -6,6 +6,7 @@ import { EqlSingle as EQUAL } from "@prometheus-io/lezer-promql";
 
 import { ask } from "../api/client.ts";
 import type { Metadata } from "../api/types.ts";
+import { currentSettings } from "../state/settings.ts";
 import { containing, labelName, quote } from "../text/series.ts";
 
 /** The maximum number of names in one answer. */
@@ -23,7 +24,7 @@ interface LabelMatcher {
 class Client implements PrometheusClient {
   /** Whether the last answer was complete, so that it also serves what is typed next. */
   isComplete = true;
-  private metadata?: Promise<Record<string, Metadata[]>>;
+  private readonly metadataByTenant = new Map<string, Promise<Record<string, Metadata[]>>>();
 
   labelNames(metric?: string): Promise<string[]> {
     return this.names("labels", { "match[]": metric ? [`{__name__=${quote(metric)}}`] : [] });
@@ -42,9 +43,11 @@ class Client implements PrometheusClient {
   }
 
   async metricMetadata(): Promise<Record<string, Metadata[]>> {
-    this.metadata ??= ask<Record<string, Metadata[]>>("metadata", { limit: MAX_METADATA, limit_per_metric: 1 }).then((answer) => answer.data);
-    return this.metadata.catch(() => {
-      this.metadata = undefined;
+    const { tenant } = currentSettings();
+    const metadata = this.metadataByTenant.get(tenant) ?? ask<Record<string, Metadata[]>>("metadata", { limit: MAX_METADATA, limit_per_metric: 1 }).then((answer) => answer.data);
+    this.metadataByTenant.set(tenant, metadata);
+    return metadata.catch(() => {
+      this.metadataByTenant.delete(tenant);
       return {};
     });
   }
@@ -81,9 +84,3 @@ export const completion = {
     return result && !client.isComplete ? { ...result, validFor: undefined } : result;
   },
 };
-
-/** The help text of a metric, also of the parts of a histogram or summary. */
-export async function metricHelp(name: string): Promise<Metadata | undefined> {
-  const metadata = await client.metricMetadata();
-  return (metadata[name] ?? metadata[name.replace(/_(count|sum|bucket|total)$/, "")])?.[0];
-}

@@ -12,7 +12,9 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { useSettings } from "../state/settings.ts";
 import { FUNCTIONS } from "../text/words.ts";
-import { completion, metricHelp } from "./completion.ts";
+import { completion } from "./completion.ts";
+import { marks } from "./marks.ts";
+import { askMetadata } from "./metadata.ts";
 
 interface Props {
   /**
@@ -66,8 +68,7 @@ const help = hoverTooltip(async (view, position) => {
   const node = syntaxTree(view.state).resolveInner(position, 1);
   const word = view.state.sliceDoc(node.from, node.to);
   if (!/^[\p{L}\d_:.]+$/u.test(word)) return null;
-  const metric = FUNCTIONS[word] ? undefined : await metricHelp(word);
-  const text = FUNCTIONS[word] ?? (metric && [metric.type, metric.help, metric.unit && `Unit: ${metric.unit}.`].filter(Boolean).join(". "));
+  const text = FUNCTIONS[word] ?? (await metricHelp(word));
   if (!text) return null;
   return {
     pos: node.from,
@@ -82,6 +83,13 @@ const help = hoverTooltip(async (view, position) => {
   };
 });
 
+function metricHelp(name: string): Promise<string | undefined> {
+  return askMetadata(name).then(
+    (metric) => metric && [metric.type, metric.help, metric.unit && `Unit: ${metric.unit}.`].filter(Boolean).join(". "),
+    (error: Error) => `The help text could not be loaded. ${error.message}`,
+  );
+}
+
 export function Editor(props: Props) {
   const place = useRef<HTMLDivElement>(null);
   const editor = useRef<EditorView>(undefined);
@@ -90,7 +98,7 @@ export function Editor(props: Props) {
   const { completion: isCompleted, linter } = useSettings();
 
   useEffect(() => {
-    const language = new PromQLExtension().setComplete({ completeStrategy: completion }).activateCompletion(isCompleted).activateLinter(linter);
+    const language = new PromQLExtension().setComplete({ completeStrategy: completion }).activateCompletion(isCompleted).activateLinter(false);
     const run = (view: EditorView) => {
       current.current.run(view.state.doc.toString());
       return true;
@@ -101,12 +109,14 @@ export function Editor(props: Props) {
       root,
       parent: root,
       state: EditorState.create({
-        doc: current.current.given.text,
+        // A change of the settings replaces the editor, but not what was typed.
+        doc: editor.current?.state.doc ?? current.current.given.text,
         extensions: [
           Prec.highest(keymap.of([{ key: "Shift-Enter", run: insertNewlineAndIndent }])),
           autocompletion({ maxRenderedOptions: 100 }),
           keymap.of([...completionKeymap, { key: "Enter", run }, ...closeBracketsKeymap, ...historyKeymap, ...lintKeymap, ...defaultKeymap]),
           language.asExtension(),
+          linter ? marks : [],
           history(),
           closeBrackets(),
           bracketMatching(),

@@ -1,19 +1,19 @@
 /** Why a query has no result: the selectors that match nothing, or a condition that nothing meets. */
 
-import { useEffect, useState } from "preact/hooks";
-
 import { ask } from "../api/client.ts";
 import type { QueryResult } from "../api/types.ts";
+import type { Range } from "../chart/plot.ts";
 import { Code, Wrapped } from "../parts/basics.tsx";
 import { TenantRemark } from "../parts/filters.tsx";
-import { children, type Node, selectors, toText, vectorMatching } from "../text/expression.ts";
+import { children, countQuery, type Node, renamed, selectors, vectorMatching } from "../text/expression.ts";
 import { quote } from "../text/series.ts";
-import type { PanelState } from "./panel-state.ts";
+import { askTree } from "./tree.ts";
+import { useResult, type View } from "./view.tsx";
 
 interface Reason {
   selector: string;
-  /** Similar names of metrics. */
-  similar: string[];
+  /** Similar names of metrics, each with the expression that uses it instead. */
+  similar: { name: string; expression: string }[];
 }
 
 interface Findings {
@@ -22,14 +22,11 @@ interface Findings {
   hasMatching: boolean;
 }
 
-export function EmptyResult({ expression, time, change }: { expression: string; time: number; change: (change: Partial<PanelState>) => void }) {
-  const [found, show] = useState<Findings | null>(null);
-  useEffect(() => {
-    const ending = new AbortController();
-    show(null);
-    explain(expression, time, ending.signal).then(show, () => {});
-    return () => ending.abort();
-  }, [expression, time]);
+/** A graph gives its `range`, since a selector may match series at any of its steps. */
+export function EmptyResult({ view, range }: { view: View; range?: Range }) {
+  const { state, change } = view;
+  const { answer: found, error } = useResult(view, { expression: state.expression }, (time, signal) => explain(state.expression, time, range, signal));
+  if (error) return <p class="quiet">No result. The search for the reason has failed: {error.message}</p>;
   if (!found) return <p class="quiet">No result.</p>;
   const { reasons, hasMatching } = found;
   if (reasons.length === 0 && hasMatching) {
@@ -51,8 +48,8 @@ export function EmptyResult({ expression, time, change }: { expression: string; 
           {similar.length > 0 && (
             <span class="similar">
               Similar metrics:
-              {similar.map((name) => (
-                <button key={name} type="button" class="plain code" onClick={() => change({ expression: name })}>
+              {similar.map(({ name, expression }) => (
+                <button key={name} type="button" class="plain code" onClick={() => change({ expression })}>
                   <Wrapped text={name} />
                 </button>
               ))}
@@ -65,14 +62,15 @@ export function EmptyResult({ expression, time, change }: { expression: string; 
   );
 }
 
-async function explain(expression: string, time: number, signal: AbortSignal): Promise<Findings> {
-  const { data: tree } = await ask<Node>("parse_query", { query: expression }, signal);
+async function explain(expression: string, time: number, range: Range | undefined, signal: AbortSignal): Promise<Findings> {
+  const tree = await askTree(expression, signal);
+  const distinct = new Map(selectors(tree).map((node) => [node.text, node]));
   const unmatched = await Promise.all(
-    selectors(tree).map(async (node): Promise<Reason[]> => {
-      const selector = toText(node);
-      const counted = node.type === "matrixSelector" ? `count(last_over_time(${selector}))` : `count(${selector})`;
-      const { data } = await ask<QueryResult>("query", { query: counted, time, unlisted: true }, signal);
-      return data.result.length > 0 ? [] : [{ selector, similar: node.name ? await similarNames(node.name, time, signal) : [] }];
+    [...distinct.values()].map(async (node): Promise<Reason[]> => {
+      const { data } = await ask<QueryResult>(range ? "query_range" : "query", { query: countQuery(node), ...(range ?? { time }), unlisted: true }, signal);
+      if (data.result.length > 0) return [];
+      const names = await similarNames(node.name, time, signal);
+      return [{ selector: node.text, similar: names.map((name) => ({ name, expression: renamed(expression, tree, node.name, name) })) }];
     }),
   );
   return { reasons: unmatched.flat(), hasMatching: hasMatching(tree) };

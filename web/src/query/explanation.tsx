@@ -1,51 +1,48 @@
 /** The syntax tree of an expression, with the number of series at each step. */
 
-import { useEffect, useState } from "preact/hooks";
-
-import { ask } from "../api/client.ts";
-import type { QueryResult } from "../api/types.ts";
-import { Code, Failure, PageLink, queryParameters, Wrapped } from "../parts/basics.tsx";
-import { useAnswer } from "../state/answer.ts";
-import { children, isScalar, type Node, operatorText, toText, vectorMatching } from "../text/expression.ts";
+import type { InstantSeries } from "../api/types.ts";
+import { Code, Failure, PageLink, Wrapped } from "../parts/basics.tsx";
+import { children, countQuery, isScalar, type Node, vectorMatching } from "../text/expression.ts";
 import { count } from "../text/number.ts";
 import { describe } from "../text/words.ts";
-import { Matches } from "./matches.tsx";
+import { Matches, partParameters } from "./matches.tsx";
+import { useTree } from "./tree.ts";
+import { useInstantQuery, type View } from "./view.tsx";
 
-export function Explanation({ expression, time }: { expression: string; time: number }) {
-  const { answer, error } = useAnswer<Node>("parse_query", { query: expression });
-  if (error) return <Failure error={error} />;
+export function Explanation(view: View) {
+  const { answer, error, again } = useTree(view.state.expression);
+  if (error) return <Failure error={error} again={again} />;
   if (!answer) return <p class="quiet">Loading…</p>;
   return (
     <ul class="tree">
-      <TreeNode node={answer.data} time={time} />
+      <TreeNode node={answer} view={view} />
     </ul>
   );
 }
 
-function TreeNode({ node, time }: { node: Node; time: number }) {
-  const text = toText(node);
+function TreeNode({ node, view }: { node: Node; view: View }) {
   const below = children(node).filter((child) => child.type !== "numberLiteral" && child.type !== "stringLiteral");
   const words = describe(node);
   const matching = vectorMatching(node);
   return (
     <li>
       <div class="step">
-        <PageLink page="query" parameters={queryParameters(text, "table")} title="Run this part">
-          <Code text={text} />
+        <PageLink page="query" parameters={partParameters(node.text, view)} title="Run this part">
+          <Code text={node.text} />
         </PageLink>
-        {!isScalar(node) && node.type !== "parenExpr" && <SeriesCount node={node} text={text} time={time} />}
+        {!isScalar(node) && node.type !== "parenExpr" && <SeriesCount node={node} view={view} />}
       </div>
       {words && (
         <div class="quiet">
-          {node.type === "binaryExpr" && <code>{operatorText(node)} </code>}
+          {node.type === "binaryExpr" && <code>{node.op} </code>}
           <Wrapped text={words} />
         </div>
       )}
-      {node.type === "binaryExpr" && matching && <Matches node={node} matching={matching} time={time} />}
+      {node.type === "binaryExpr" && matching && <Matches node={node} matching={matching} view={view} />}
       {below.length > 0 && (
         <ul>
           {below.map((child, index) => (
-            <TreeNode key={index} node={child} time={time} />
+            <TreeNode key={index} node={child} view={view} />
           ))}
         </ul>
       )}
@@ -53,20 +50,8 @@ function TreeNode({ node, time }: { node: Node; time: number }) {
   );
 }
 
-function SeriesCount({ node, text, time }: { node: Node; text: string; time: number }) {
-  const [result, show] = useState<string | Error>("…");
-  useEffect(() => {
-    const ending = new AbortController();
-    const isRange = node.type === "matrixSelector" || node.type === "subquery";
-    const query = isRange ? `count(last_over_time(${text}))` : `count(${text})`;
-    ask<QueryResult>("query", { query, time, unlisted: true }, ending.signal).then(
-      ({ data }) => {
-        const [series] = data.resultType === "vector" ? data.result : [];
-        show(count(Number(series?.value?.[1] ?? 0), "series", "series"));
-      },
-      (error) => ending.signal.aborted || show(error),
-    );
-    return () => ending.abort();
-  }, [text, time]);
-  return typeof result === "string" ? <span class="label">{result}</span> : <Failure error={result} />;
+function SeriesCount({ node, view }: { node: Node; view: View }) {
+  const { answer, error } = useInstantQuery<{ result: InstantSeries[] }>(view, { query: countQuery(node), unlisted: true });
+  if (error) return <Failure error={error} />;
+  return <span class="label">{answer ? count(Number(answer.data.result[0]?.value?.[1] ?? 0), "series", "series") : "…"}</span>;
 }

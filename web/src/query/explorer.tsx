@@ -2,13 +2,13 @@
 
 import { useState } from "preact/hooks";
 
-import type { Metadata } from "../api/types.ts";
 import { Code, Failure, Filter, Wrapped } from "../parts/basics.tsx";
 import { Dialog } from "../parts/dialog.tsx";
 import { useGrowing } from "../parts/growing.tsx";
-import { useAnswer } from "../state/answer.ts";
+import { useAnswer, useOutcome } from "../state/answer.ts";
 import { whole } from "../text/number.ts";
 import { quote, selector } from "../text/series.ts";
+import { askMetadata, isCounter, type MetadataByName, metadataOf } from "./metadata.ts";
 
 const MAX_NAMES = 1000;
 const RECENT = 3 * 3600;
@@ -38,13 +38,10 @@ function Metrics({ search, choose }: { search: string; choose: (metric: string) 
     start,
     limit: MAX_NAMES,
   });
-  const metadata = useAnswer<Record<string, Metadata[]>>("metadata", { limit: 5000, limit_per_metric: 1 });
+  const metadata = useAnswer<MetadataByName>("metadata", { limit: 5000, limit_per_metric: 1 });
   const found = names.answer?.data ?? [];
   const { shown, end } = useGrowing(found, search);
-  const about = (name: string) => {
-    const all = metadata.answer?.data ?? {};
-    return (all[name] ?? all[name.replace(/_(count|sum|bucket|total)$/, "")])?.[0];
-  };
+  const about = (name: string) => metadataOf(name, metadata.answer?.data ?? {});
   return (
     <>
       <Failure error={names.error} />
@@ -71,7 +68,8 @@ function LabelChoice({ metric, use }: { metric: string; use: (text: string) => v
   const [chosen, choose] = useState<Record<string, string>>({});
   const [start] = useState(() => Math.floor(Date.now() / 1000) - RECENT);
   const text = selector({ __name__: metric, ...chosen });
-  const names = useAnswer<string[]>("labels", { "match[]": [text], start });
+  const names = useAnswer<string[]>("labels", { "match[]": [selector({ __name__: metric })], start });
+  const hasRate = useOutcome(metric, async (signal) => isCounter(metric, await askMetadata(metric, signal)));
   const others = (names.answer?.data ?? []).filter((name) => name !== "__name__");
   return (
     <>
@@ -80,15 +78,22 @@ function LabelChoice({ metric, use }: { metric: string; use: (text: string) => v
         <button type="button" class="main" onClick={() => use(text)}>
           Use
         </button>
-        {/_(total|count|sum|bucket)$/.test(metric) && (
+        {hasRate.answer && (
           <button type="button" onClick={() => use(`rate(${text}[5m])`)}>
             Use its rate
           </button>
         )}
       </p>
-      <Failure error={names.error} />
+      <Failure error={names.error ?? hasRate.error} />
       {others.map((name) => (
-        <Values key={name} name={name} text={text} chosen={chosen[name]} start={start} choose={(value) => choose(without({ ...chosen, [name]: value }))} />
+        <Values
+          key={name}
+          name={name}
+          text={selector(without({ __name__: metric, ...chosen, [name]: undefined }))}
+          chosen={chosen[name]}
+          start={start}
+          choose={(value) => choose(without({ ...chosen, [name]: value }))}
+        />
       ))}
     </>
   );
@@ -98,6 +103,7 @@ function without(labels: Record<string, string | undefined>): Record<string, str
   return Object.fromEntries(Object.entries(labels).filter((entry): entry is [string, string] => entry[1] !== undefined));
 }
 
+/** `text` selects by the other labels only, so that the values stay while one of them is chosen. */
 function Values(props: { name: string; text: string; start: number; chosen?: string; choose: (value?: string) => void }) {
   const { answer } = useAnswer<string[]>(`label/${encodeURIComponent(props.name)}/values`, { "match[]": [props.text], start: props.start, limit: 200 });
   const values = answer?.data ?? [];

@@ -6,19 +6,24 @@ import type { InstantSeries } from "../api/types.ts";
 import { Code, Failure, LabelList, PageLink, queryParameters, Remarks, State, Wrapped } from "../parts/basics.tsx";
 import { Disclosure } from "../parts/disclosure.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
-import { useAnswer } from "../state/answer.ts";
-import { type Binary, type Matching, operatorText, toText } from "../text/expression.ts";
+import type { Binary, Matching } from "../text/expression.ts";
 import { whole } from "../text/number.ts";
 import { selector } from "../text/series.ts";
 import { toParameter } from "../text/time.ts";
-import { ambiguousSide, isMatched, type MatchGroup, matchGroups, reasons, suggestion } from "./matching.ts";
+import { ambiguousSide, isMatched, type MatchGroup, matchGroups, reasons, suggestedOperator, suggestion } from "./matching.ts";
+import { useInstantQuery, type View } from "./view.tsx";
 
 const MAX_SERIES = 10_000;
 
-export function Matches({ node, matching, time }: { node: Binary; matching: Matching; time: number }) {
-  const parameters = { time, limit: MAX_SERIES, unlisted: true };
-  const lhs = useAnswer<{ result: InstantSeries[] }>("query", { query: toText(node.lhs), ...parameters });
-  const rhs = useAnswer<{ result: InstantSeries[] }>("query", { query: toText(node.rhs), ...parameters });
+/** The parameters of a link that runs an expression at the time that the panel has chosen. */
+export function partParameters(expression: string, { state: { end } }: View): Record<string, string> {
+  return { ...queryParameters(expression, "table"), ...(end !== null && { "g0.end_input": toParameter(end) }) };
+}
+
+export function Matches({ node, matching, view }: { node: Binary; matching: Matching; view: View }) {
+  const parameters = { limit: MAX_SERIES, unlisted: true };
+  const lhs = useInstantQuery<{ result: InstantSeries[] }>(view, { query: node.lhs.text, ...parameters });
+  const rhs = useInstantQuery<{ result: InstantSeries[] }>(view, { query: node.rhs.text, ...parameters });
   const found = useMemo(() => {
     if (!lhs.answer || !rhs.answer) return null;
     const [left = [], right = []] = [lhs.answer, rhs.answer].map(({ data }) => data.result.map((series) => series.metric));
@@ -45,8 +50,8 @@ export function Matches({ node, matching, time }: { node: Binary; matching: Matc
       {better && (
         <div>
           They match with{" "}
-          <PageLink page="query" parameters={{ ...queryParameters(toText({ ...node, matching: better }), "table"), "g0.end_input": toParameter(time) }}>
-            <Code text={operatorText({ ...node, matching: better })} />
+          <PageLink page="query" parameters={partParameters(`${node.lhs.text} ${suggestedOperator(node, better)} ${node.rhs.text}`, view)}>
+            <Code text={suggestedOperator(node, better)} />
           </PageLink>
         </div>
       )}

@@ -1,8 +1,8 @@
 /** Which series of the two sides of an operator match, and why the others do not. */
 
 import type { Labels } from "../api/types.ts";
-import type { Matching } from "../text/expression.ts";
-import { quote, selector } from "../text/series.ts";
+import type { Binary, Matching } from "../text/expression.ts";
+import { labelName, quote, selector } from "../text/series.ts";
 
 /** The series whose compared labels are equal. */
 export interface MatchGroup {
@@ -75,6 +75,22 @@ export function suggestion(left: Labels[], right: Labels[], current: Matching): 
   const cards = current.card === "many-to-many" ? [current.card] : (["one-to-one", "many-to-one", "one-to-many"] as const);
   const card = cards.find((each) => groups.every((group) => !ambiguousSide(group, each)));
   return card ? { ...current, on: true, labels, card, include: card === current.card ? current.include.filter((name) => !labels.includes(name)) : [] } : null;
+}
+
+/** The text of an operator with the matching that `suggestion` has found. */
+export function suggestedOperator({ op, bool }: Binary, { labels, card, include, fillValues }: Matching): string {
+  const list = (names: string[]) => `(${names.map(labelName).join(", ")})`;
+  return [
+    op,
+    bool && "bool",
+    `on ${list(labels)}`,
+    card === "many-to-one" && `group_left ${list(include)}`,
+    card === "one-to-many" && `group_right ${list(include)}`,
+    fillValues.lhs !== null && `fill_left (${fillValues.lhs})`,
+    fillValues.rhs !== null && `fill_right (${fillValues.rhs})`,
+  ]
+    .filter(Boolean)
+    .join(" ");
 }
 
 function valuesOf(all: Labels[]): Map<string, Set<string>> {

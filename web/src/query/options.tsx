@@ -5,10 +5,11 @@ import { useState } from "preact/hooks";
 
 import { address, ask, type Parameters } from "../api/client.ts";
 import type { QueryResult } from "../api/types.ts";
+import { lastRange, type Range } from "../chart/plot.ts";
 import { Choice, CopyButton, Failure } from "../parts/basics.tsx";
 import { DurationInput } from "../parts/duration-input.tsx";
 import { save, toCsv, toCurl } from "./download.ts";
-import { rangeOf, rangeParameters } from "./graph.tsx";
+import { rangeParameters } from "./drawing.ts";
 import { type PanelState, stepOf, writePanels } from "./panel-state.ts";
 
 export function OptionGroup({ title, children }: { title: string; children: ComponentChildren }) {
@@ -87,6 +88,10 @@ export function Export({ state, now }: { state: PanelState; now: number }) {
       <Failure error={error} />
     </OptionGroup>
   );
+}
+
+function rangeOf(state: PanelState, now: number): Range {
+  return lastRange(state.range, stepOf(state), state.end ?? now);
 }
 
 /** A link that shows the same in a week. */

@@ -26,6 +26,12 @@ export interface PanelState {
   /** `for` and `keep_firing_for` of the expression as an alert, in seconds. */
   hold: number;
   keep: number;
+  /** The names of the lines that are chosen in the legend. */
+  lines: string[];
+  /** The selector whose raw samples are shown; empty for the first one. */
+  selector: string;
+  /** Gives each label a column of the table. */
+  hasColumns: boolean;
 }
 
 export const NEW_PANEL: PanelState = {
@@ -44,7 +50,16 @@ export const NEW_PANEL: PanelState = {
   hasThreshold: false,
   hold: 0,
   keep: 0,
+  lines: [],
+  selector: "",
+  hasColumns: false,
 };
+
+/** Applies a change. What was chosen among the lines or selectors of one expression does not pass to another one. */
+export function changed(panel: PanelState, change: Partial<PanelState>): PanelState {
+  const next = { ...panel, ...change };
+  return next.expression === panel.expression ? next : { ...next, lines: [], selector: "" };
+}
 
 /** The number of points of a chart. */
 const POINTS = { low: 100, medium: 250, high: 750 };
@@ -61,11 +76,12 @@ export function readPanels(parameters: URLSearchParams): PanelState[] {
     const found = /^g(\d+)\./.exec(name);
     if (found) indexes.add(Number(found[1]));
   }
-  const panels = [...indexes].sort((a, b) => a - b).map((index) => readPanel((name) => parameters.get(`g${index}.${name}`)));
+  const panels = [...indexes].sort((a, b) => a - b).map((index) => readPanel((name) => parameters.getAll(`g${index}.${name}`)));
   return panels.length ? panels : [NEW_PANEL];
 }
 
-function readPanel(value: (name: string) => string | null): PanelState {
+function readPanel(values: (name: string) => string[]): PanelState {
+  const value = (name: string) => values(name)[0] ?? null;
   const tab = value("tab");
   const mode = value("display_mode");
   const density = value("res_density");
@@ -87,6 +103,9 @@ function readPanel(value: (name: string) => string | null): PanelState {
     hasThreshold: value("threshold") === "1",
     hold: parseDuration(value("for") ?? "") ?? 0,
     keep: parseDuration(value("keep_firing_for") ?? "") ?? 0,
+    lines: values("line"),
+    selector: value("selector") ?? "",
+    hasColumns: value("columns") === "1",
   };
 }
 
@@ -94,7 +113,7 @@ function readPanel(value: (name: string) => string | null): PanelState {
 export function writePanels(panels: PanelState[]): URLSearchParams {
   const parameters = new URLSearchParams();
   panels.forEach((panel, index) => {
-    const put = (name: string, value: string | false) => value && parameters.set(`g${index}.${name}`, value);
+    const put = (name: string, value: string | false) => value && parameters.append(`g${index}.${name}`, value);
     parameters.set(`g${index}.expr`, panel.expression);
     put("tab", panel.tab);
     put("range_input", panel.range !== NEW_PANEL.range && formatDuration(panel.range));
@@ -111,6 +130,9 @@ export function writePanels(panels: PanelState[]): URLSearchParams {
     put("threshold", panel.hasThreshold && "1");
     put("for", panel.hold > 0 && formatDuration(panel.hold));
     put("keep_firing_for", panel.keep > 0 && formatDuration(panel.keep));
+    for (const line of panel.lines) put("line", line);
+    put("selector", panel.selector);
+    put("columns", panel.hasColumns && "1");
   });
   return parameters;
 }

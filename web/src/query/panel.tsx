@@ -1,13 +1,12 @@
 /** One expression with its results. */
 
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 
 import { ask } from "../api/client.ts";
 import type { QueryResult } from "../api/types.ts";
-import { Choice, Failure, Loading, Remarks } from "../parts/basics.tsx";
+import { Choice, Failure, Remarks } from "../parts/basics.tsx";
 import { DurationInput } from "../parts/duration-input.tsx";
 import { TimeInput } from "../parts/time-input.tsx";
-import { useAnswer } from "../state/answer.ts";
 import { AsAlert } from "./as-alert.tsx";
 import { Cost } from "./cost.tsx";
 import { Editor } from "./editor.tsx";
@@ -21,21 +20,28 @@ import { addRecent } from "./past-queries.ts";
 import type { PanelState } from "./panel-state.ts";
 import { RawSamples } from "./raw-samples.tsx";
 import { ResultTable } from "./result-table.tsx";
+import { QueryStatus, useInstantQuery, type View } from "./view.tsx";
 
 const TABS = [["table", "Table"], ["graph", "Graph"], ["explain", "Explain"]] as const;
 /** These are among the options, and beside the others while they are shown. */
 const RARE_TABS = [["raw", "Raw samples"], ["alert", "As an alert"]] as const;
 const RANGES = ["5m", "15m", "1h", "6h", "1d", "1w", "4w"];
 
-interface View {
+interface Props {
   state: PanelState;
-  /** The time that counts as now. */
-  now: number;
   change: (change: Partial<PanelState>) => void;
+  /** Counts the runs and refreshes of the page. */
+  round: number;
+  run: () => void;
+  duplicate: () => void;
+  remove?: () => void;
+  hasFocus: boolean;
 }
 
-export function Panel(props: View & { run: () => void; duplicate: () => void; remove?: () => void; hasFocus: boolean }) {
-  const { state, now, change } = props;
+export function Panel(props: Props) {
+  const { state } = props;
+  // In seconds, to the millisecond, which is what the server knows. A view that is opened later must not end at the time of the last run.
+  const now = useMemo(() => Date.now() / 1000, [props.round, state.expression, state.tab, state.range, state.end]);
   const [text, setText] = useState(state.expression);
   const [given, give] = useState({ text: state.expression });
   const write = (expression: string) => {
@@ -52,9 +58,15 @@ export function Panel(props: View & { run: () => void; duplicate: () => void; re
     write(state.expression);
   }
 
+  /** The controls around the editor apply to the text in it, also if that text has not run yet. */
+  const change = (change: Partial<PanelState>) => {
+    const { expression = text } = change;
+    if (expression !== state.expression) addRecent(expression);
+    setError(undefined);
+    props.change({ ...change, expression });
+  };
   const run = (expression: string) => {
     addRecent(expression);
-    setError(undefined);
     change({ expression });
     props.run();
   };
@@ -131,7 +143,7 @@ export function Panel(props: View & { run: () => void; duplicate: () => void; re
           {finders}
         </div>
       ) : (
-        <Result state={state} now={now} change={change} />
+        <Result state={state} now={now} change={props.change} />
       )}
       {dialog === "metrics" && <Explorer close={() => open(null)} use={use} />}
       {dialog === "history" && <PastQueriesDialog current={text} close={() => open(null)} use={use} />}
@@ -168,16 +180,16 @@ function TimeControls({ state, now, change }: View) {
 }
 
 function Result(view: View) {
-  const { state, now, change } = view;
+  const { state, change } = view;
   switch (state.tab) {
     case "table":
       return <Table {...view} />;
     case "graph":
       return <Graph {...view} />;
     case "explain":
-      return <Explanation expression={state.expression} time={state.end ?? now} />;
+      return <Explanation {...view} />;
     case "raw":
-      return <RawSamples expression={state.expression} time={state.end ?? now} range={state.range} />;
+      return <RawSamples {...view} />;
     case "alert":
       return (
         <>
@@ -185,29 +197,28 @@ function Result(view: View) {
             <DurationInput label="for" value={state.hold} change={(hold) => change({ hold })} />
             <DurationInput label="keep_firing_for" value={state.keep} change={(keep) => change({ keep })} />
           </div>
-          <AsAlert state={state} now={now} />
+          <AsAlert {...view} />
         </>
       );
   }
 }
 
-function Table({ state, now, change }: View) {
-  const time = state.end ?? now;
-  const { answer, error, took, again, cancel, isLoading } = useAnswer<QueryResult>("query", { query: state.expression, time, stats: "all", reads: true });
-  if (error) return <Failure error={error} again={again} isQuery />;
-  if (!answer) return <Loading cancel={cancel} />;
-  const cost = <Cost took={took} data={answer.data} />;
+function Table(view: View) {
+  const { state, change } = view;
+  const loaded = useInstantQuery<QueryResult>(view, { query: state.expression, stats: "all", reads: true });
+  const answer = loaded.error ? undefined : loaded.answer;
+  const cost = answer && <Cost took={loaded.took} data={answer.data} />;
   return (
     <>
-      {isLoading && <Loading cancel={cancel} />}
-      <Remarks warnings={answer.warnings} infos={answer.infos} />
-      {answer.data.result.length === 0 ? (
+      <QueryStatus of={loaded} />
+      <Remarks warnings={answer?.warnings} infos={answer?.infos} />
+      {answer?.data.result.length === 0 ? (
         <>
-          <EmptyResult expression={state.expression} time={time} change={change} />
+          <EmptyResult view={view} />
           {cost}
         </>
       ) : (
-        <ResultTable data={answer.data} cost={cost} />
+        answer && <ResultTable data={answer.data} cost={cost} hasColumns={state.hasColumns} setColumns={(hasColumns) => change({ hasColumns })} />
       )}
     </>
   );

@@ -1,38 +1,40 @@
 /** The stored samples behind an expression, which the steps of a graph may skip. */
 
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 
 import type { QueryResult, RangeSeries } from "../api/types.ts";
-import { Choice, Failure, Loading, Remarks, SeriesName, Wrapped } from "../parts/basics.tsx";
+import { Choice, Failure, Remarks, SeriesName, Wrapped } from "../parts/basics.tsx";
 import { GrowingTable } from "../parts/growing.tsx";
-import { useAnswer } from "../state/answer.ts";
 import { formatDuration } from "../text/duration.ts";
-import { type Node, selectors, toText } from "../text/expression.ts";
+import { selectors, withRange } from "../text/expression.ts";
 import { count } from "../text/number.ts";
 import { formatTime } from "../text/time.ts";
+import { useTree } from "./tree.ts";
+import { QueryStatus, useInstantQuery, type View } from "./view.tsx";
 
 /** With more series, the server adds a warning. */
 const MAX_SERIES = 100;
 
-export function RawSamples({ expression, time, range }: { expression: string; time: number; range: number }) {
-  const tree = useAnswer<Node>("parse_query", { query: expression });
-  const queries = (tree.answer ? selectors(tree.answer.data) : []).map((node) =>
-    toText({ ...node, type: "matrixSelector", range: range * 1000, rangeExpr: null, anchored: false, smoothed: false }),
-  );
-  const [chosen, choose] = useState("");
-  const query = queries.includes(chosen) ? chosen : queries[0];
-  const { answer, error, cancel, isLoading } = useAnswer<QueryResult>(query ? "query" : null, { query, time, limit: MAX_SERIES });
+export function RawSamples(view: View) {
+  const { state, change } = view;
+  const tree = useTree(state.expression);
+  // The names have no range, so that the choice outlasts a change of the range.
+  const queries = new Map((tree.answer ? selectors(tree.answer) : []).map((node) => [node.seriesText + node.shiftText, withRange(node, formatDuration(state.range))]));
+  const [first = ""] = queries.keys();
+  const chosen = queries.has(state.selector) ? state.selector : first;
+  const query = queries.get(chosen);
+  const loaded = useInstantQuery<QueryResult>(view, query ? { query, limit: MAX_SERIES } : null);
+  const answer = loaded.error ? undefined : loaded.answer;
   const rows = useMemo(() => ((answer?.data.result ?? []) as RangeSeries[]).flatMap(rowsOf), [answer]);
   if (tree.error) return <Failure error={tree.error} again={tree.again} />;
   if (!query) return <p class="quiet">{tree.answer ? "The expression selects no series." : "Loading…"}</p>;
   return (
     <>
       <div class="controls">
-        <Choice label="Selector" value={query} options={[...new Set(queries)].map((each) => [each, <Wrapped text={each} />] as const)} change={choose} />
+        <Choice label="Selector" value={chosen} options={[...queries].map(([name, text]) => [name, <Wrapped text={text} />] as const)} change={(selector) => change({ selector })} />
         {answer && <span class="quiet">{count(rows.length, "stored sample")}</span>}
       </div>
-      {isLoading && <Loading cancel={cancel} />}
-      <Failure error={error} />
+      <QueryStatus of={loaded} />
       <Remarks warnings={answer?.warnings} />
       {answer && (
         <GrowingTable

@@ -1,7 +1,6 @@
 /** The result of an instant query. */
 
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
 
 import type { Histogram, HistogramPoint, InstantSeries, Labels, Point, QueryResult } from "../api/types.ts";
 import { SeriesName } from "../parts/basics.tsx";
@@ -9,8 +8,14 @@ import { type Column, GrowingTable } from "../parts/growing.tsx";
 import { labelNames, selector } from "../text/series.ts";
 import { formatTime } from "../text/time.ts";
 
-export function ResultTable({ data, cost }: { data: QueryResult; cost: ComponentChildren }) {
-  const [hasColumns, setColumns] = useState(false);
+interface Props {
+  data: QueryResult;
+  cost: ComponentChildren;
+  hasColumns: boolean;
+  setColumns: (hasColumns: boolean) => void;
+}
+
+export function ResultTable({ data, cost, hasColumns, setColumns }: Props) {
   if (data.resultType === "scalar" || data.resultType === "string") {
     return (
       <>

@@ -1,4 +1,4 @@
-/** The syntax tree of `/parse_query`, and its text. */
+/** The syntax tree of `/parse_query?texts=true`. */
 
 import { formatDuration } from "./duration.ts";
 import { labelName, quote } from "./series.ts";
@@ -9,9 +9,15 @@ export interface Matcher {
   value: string;
 }
 
-interface Shifted {
+interface Printed {
+  /** The node with its descendants, as the server prints it. */
+  text: string;
+}
+
+export interface Shifted extends Printed {
   offset: number;
   offsetExpr: Node | null;
+  offsetText: string;
   timestamp: number | null;
   startOrEnd: "start" | "end" | null;
 }
@@ -20,6 +26,12 @@ export interface VectorSelector extends Shifted {
   type: "vectorSelector";
   name: string;
   matchers: Matcher[];
+  /** The name and the matchers. */
+  seriesText: string;
+  /** The modifiers `@` and `offset`, each after a space. */
+  shiftText: string;
+  /** The selector's first byte in the expression. */
+  position: number;
   anchored: boolean;
   smoothed: boolean;
 }
@@ -28,6 +40,7 @@ export interface MatrixSelector extends Omit<VectorSelector, "type"> {
   type: "matrixSelector";
   range: number;
   rangeExpr: Node | null;
+  rangeText: string;
 }
 
 export interface Subquery extends Shifted {
@@ -35,11 +48,12 @@ export interface Subquery extends Shifted {
   expr: Node;
   range: number;
   rangeExpr: Node | null;
+  rangeText: string;
   step: number;
   stepExpr: Node | null;
 }
 
-export interface Aggregation {
+export interface Aggregation extends Printed {
   type: "aggregation";
   op: string;
   expr: Node;
@@ -56,7 +70,7 @@ export interface Matching {
   fillValues: { lhs: number | null; rhs: number | null };
 }
 
-export interface Binary {
+export interface Binary extends Printed {
   type: "binaryExpr";
   op: string;
   lhs: Node;
@@ -65,13 +79,13 @@ export interface Binary {
   matching: Matching | null;
 }
 
-export interface Call {
+export interface Call extends Printed {
   type: "call";
   func: { name: string; returnType: string };
   args: Node[];
 }
 
-interface DurationExpression {
+interface DurationExpression extends Printed {
   type: "durationExpr";
   op: string;
   lhs: Node | null;
@@ -87,10 +101,10 @@ export type Node =
   | Binary
   | Call
   | DurationExpression
-  | { type: "numberLiteral"; val: string; duration?: boolean }
-  | { type: "stringLiteral"; val: string }
-  | { type: "parenExpr"; expr: Node }
-  | { type: "unaryExpr"; op: string; expr: Node };
+  | { type: "numberLiteral"; text: string; val: string; duration?: boolean }
+  | { type: "stringLiteral"; text: string; val: string }
+  | { type: "parenExpr"; text: string; expr: Node }
+  | { type: "unaryExpr"; text: string; op: string; expr: Node };
 
 /** The operands and arguments of a node. */
 export function children(node: Node): Node[] {
@@ -148,6 +162,36 @@ export function isScalar(node: Node): boolean {
   }
 }
 
+/** A query for the number of series of a node. */
+export function countQuery(node: Node): string {
+  // `last_over_time` refuses ranges that are anchored or smoothed.
+  if (node.type === "matrixSelector") return `count(last_over_time(${withRange(node, node.rangeText)}))`;
+  return node.type === "subquery" ? `count(last_over_time(${node.text}))` : `count(${node.text})`;
+}
+
+/** A selector for the stored samples of the same series in a range. */
+export function withRange(node: VectorSelector | MatrixSelector, range: string): string {
+  return `${node.seriesText}[${range}]${node.shiftText}`;
+}
+
+/** The index in a text of a position of the server, which counts the bytes of UTF-8. */
+export function indexOfByte(text: string, byte: number): number {
+  return new TextDecoder().decode(new TextEncoder().encode(text).subarray(0, byte)).length;
+}
+
+/** Replaces the name of a metric in all selectors of an expression, and leaves the rest as it was typed. */
+export function renamed(expression: string, tree: Node, from: string, to: string): string {
+  const starts = selectors(tree).flatMap((node) => (node.name === from ? [indexOfByte(expression, node.position)] : []));
+  return starts.reduceRight((text, start) => text.slice(0, start) + withName(to, text.slice(start + from.length)), expression);
+}
+
+/** Puts a name before the rest of an expression. A name that needs quotes stands among the matchers. */
+function withName(name: string, rest: string): string {
+  if (/^[\p{L}_:][\p{L}\d_:.]*$/u.test(name)) return name + rest;
+  const [brace] = /^\s*\{/.exec(rest) ?? [];
+  return brace ? `{${quote(name)}, ${rest.slice(brace.length)}` : `{${quote(name)}}${rest}`;
+}
+
 export function toText(node: Node): string {
   switch (node.type) {
     case "numberLiteral":
@@ -179,7 +223,7 @@ export function toText(node: Node): string {
   }
 }
 
-function selectorText({ name, matchers, anchored, smoothed }: Omit<VectorSelector, "type">): string {
+function selectorText({ name, matchers, anchored, smoothed }: VectorSelector | MatrixSelector): string {
   const others = matchers.filter((matcher) => !(name && matcher.name === "__name__" && matcher.type === "="));
   const isPlain = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name);
   const parts = others.map((matcher) => `${labelName(matcher.name)}${matcher.type}${quote(matcher.value)}`);
@@ -192,9 +236,9 @@ function groupingText({ grouping, without }: Aggregation): string {
   return grouping.length || without ? ` ${without ? "without" : "by"} (${grouping.map(labelName).join(", ")}) ` : "";
 }
 
-export function operatorText({ op, bool, matching }: Binary): string {
+function operatorText({ op, bool, matching }: Binary): string {
   const parts = [bool ? `${op} bool` : op];
-  if (matching && (matching.on || matching.labels.length)) {
+  if (matching && (matching.on || matching.labels.length || /one-to-many|many-to-one/.test(matching.card))) {
     parts.push(`${matching.on ? "on" : "ignoring"} (${matching.labels.map(labelName).join(", ")})`);
   }
   if (matching && (matching.card === "many-to-one" || matching.card === "one-to-many")) {

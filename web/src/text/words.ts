@@ -1,7 +1,9 @@
 /** What the nodes of an expression do, in words. */
 
 import { formatDuration } from "./duration.ts";
-import type { Aggregation, Binary, Matcher, Node } from "./expression.ts";
+import { type Aggregation, type Binary, type Matcher, type Node, type Shifted, vectorMatching } from "./expression.ts";
+import { quote } from "./series.ts";
+import { formatTime } from "./time.ts";
 
 const MATCHES: Record<Matcher["type"], string> = {
   "=": "is",
@@ -75,11 +77,11 @@ export const FUNCTIONS: Record<string, string> = {
 export function describe(node: Node): string {
   switch (node.type) {
     case "vectorSelector":
-      return `The newest sample of each series${where(node.name, node.matchers)}.`;
+      return `${node.smoothed ? "The interpolated value" : "The newest sample"} of each series${where(node.name, node.matchers)}.${when(node)}`;
     case "matrixSelector":
-      return `All samples of the last ${formatDuration(node.range / 1000)} of each series${where(node.name, node.matchers)}.`;
+      return `All samples of the last ${node.rangeText} of each series${where(node.name, node.matchers)}.${when(node)}`;
     case "subquery":
-      return `The results of the expression over ${formatDuration(node.range / 1000)}, one for each step.`;
+      return `The results of the expression over ${node.rangeText}, one for each step.${when(node)}`;
     case "aggregation":
       return describeAggregation(node);
     case "binaryExpr":
@@ -96,9 +98,16 @@ export function describe(node: Node): string {
 function where(name: string, matchers: Matcher[]): string {
   const others = matchers.filter((matcher) => !(name && matcher.name === "__name__"));
   const conditions = others.map(({ name: label, type, value }) =>
-    value === "" && type === "=" ? `${label} is missing` : value === "" && type === "!=" ? `${label} exists` : `${label} ${MATCHES[type]} "${value}"`,
+    value === "" && type === "=" ? `${label} is missing` : value === "" && type === "!=" ? `${label} exists` : `${label} ${MATCHES[type]} ${quote(value)}`,
   );
   return `${name && ` of ${name}`}${conditions.length ? ` where ${conditions.join(" and ")}` : ""}`;
+}
+
+/** A sentence about `@` and `offset`, after a space; empty if there is neither. */
+function when({ offset, offsetExpr, offsetText, timestamp, startOrEnd }: Shifted): string {
+  const fixed = startOrEnd ? `the ${startOrEnd} of the query` : timestamp === null ? "" : formatTime(timestamp / 1000);
+  const distance = offset < 0 ? `${formatDuration(-offset / 1000)} after` : offset > 0 || offsetExpr ? `${offsetText} before` : "";
+  return fixed || distance ? ` This is read ${distance || "at"} ${fixed || "the time of the evaluation"}.` : "";
 }
 
 function describeAggregation({ op, grouping, without }: Aggregation): string {
@@ -107,22 +116,30 @@ function describeAggregation({ op, grouping, without }: Aggregation): string {
   return grouping.length ? `${what} for each ${grouping.join(" and ")}.` : `${what} over all series.`;
 }
 
-function describeBinary({ op, bool, matching }: Binary): string {
-  if (op === "and") return "Series of the left side that have a counterpart on the right.";
-  if (op === "or") return "Series of the left side, and those of the right without a counterpart.";
-  if (op === "unless") return "Series of the left side without a counterpart on the right.";
-  const isComparison = ["==", "!=", ">", "<", ">=", "<="].includes(op);
-  const action = isComparison && !bool ? "Keeps series for which the comparison is true." : isComparison ? "1 where the comparison is true, 0 otherwise." : "";
+const SET_OPERATORS: Record<string, string> = {
+  and: "Series of the left side that have a counterpart on the right.",
+  or: "Series of the left side, and those of the right without a counterpart.",
+  unless: "Series of the left side without a counterpart on the right.",
+};
+
+const GROUPS: Record<string, string> = {
+  "many-to-one": "Several series on the left may match one on the right.",
+  "one-to-many": "Several series on the right may match one on the left.",
+};
+
+function describeBinary(node: Binary): string {
+  const isComparison = ["==", "!=", ">", "<", ">=", "<="].includes(node.op);
+  const comparison = node.bool ? "1 where the comparison is true, 0 otherwise." : "Keeps series for which the comparison is true.";
+  const action = isComparison ? comparison : (SET_OPERATORS[node.op] ?? "");
+  const matching = vectorMatching(node);
   if (!matching) return action;
   const labels = matching.labels.join(", ");
   const pairs = matching.on
-    ? `Series match if they have the same ${labels || "(no labels: one series on each side)"}.`
+    ? labels
+      ? `Series match if they have the same ${labels}.`
+      : "No label is compared, so all series match."
     : labels
       ? `Series match if all labels but ${labels} are equal.`
       : "Series match if all labels are equal.";
-  const groups: Record<string, string> = {
-    "many-to-one": " Several series on the left may match one on the right.",
-    "one-to-many": " Several series on the right may match one on the left.",
-  };
-  return `${action} ${pairs}${groups[matching.card] ?? ""}`.trim();
+  return [action, pairs, GROUPS[matching.card]].filter(Boolean).join(" ");
 }

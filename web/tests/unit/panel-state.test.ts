@@ -32,6 +32,9 @@ test("panels come back from their URL", () => {
       hasThreshold: true,
       hold: 300,
       keep: 60,
+      lines: ['x{a="1,2"}', "limit"],
+      selector: "x offset 1m",
+      hasColumns: true,
     },
   ];
   assert.deepEqual(read(writePanels(panels).toString()), panels);
