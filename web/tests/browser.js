@@ -5,6 +5,8 @@
  */
 
 import "./browser/queries.js";
+import "./browser/graphs.js";
+import "./browser/reload.js";
 import "./browser/alerts.js";
 import "./browser/sites.js";
 import "./browser/status.js";

@@ -3,12 +3,7 @@ import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 
 import { isReadable, open, PHONE, sees } from "./open.js";
-
-async function type(page, text) {
-  await page.locator(".cm-content").first().click();
-  await page.keyboard.press("Control+A");
-  await page.keyboard.type(text);
-}
+import { axisTexts, panel, type } from "./panel.js";
 
 test("an expression is completed, run, and shown as table and graph", () =>
   open("", async (page) => {
@@ -103,12 +98,9 @@ test("a short link shows the same query, whose cost names the shards", () =>
     await page.getByRole("table", { name: "Reads" }).getByText("shard 1").waitFor();
   }));
 
-const graph = (expression, more = "") => `query?g0.tab=graph&g0.expr=${encodeURIComponent(expression)}${more}`;
-const axisTexts = (page) => page.locator("canvas").evaluate(({ texts }) => texts.map(({ text }) => text).join(" "));
-
 test("a graph on a phone has units, few controls, and the others one click away", () =>
   open(
-    graph("node_memory_MemTotal_bytes", "&g0.range_input=1m"),
+    panel("graph", "node_memory_MemTotal_bytes", "&g0.range_input=1m"),
     async (page) => {
       await page.locator(".legend").getByText(/\d [MGT]iB$/).waitFor();
       assert.match(await axisTexts(page), /\d [MGT]iB/);
@@ -127,7 +119,7 @@ test("a graph on a phone has units, few controls, and the others one click away"
 
 test("a heat map has a scale", () =>
   open(
-    graph('label_replace(vector(3), "le", "0.5", "", "") or label_replace(vector(11), "le", "+Inf", "", "")', "&g0.display_mode=heatmap"),
+    panel("graph", 'label_replace(vector(3), "le", "0.5", "", "") or label_replace(vector(11), "le", "+Inf", "", "")', "&g0.display_mode=heatmap"),
     async (page) => {
       await page.getByRole("group", { name: "Scale" }).getByText("8", { exact: true }).waitFor();
       assert.match(await axisTexts(page), /≤ 0.5 ≤ \+Inf/);
