@@ -38,17 +38,19 @@ test("the lines of an earlier time and of a limit leave with their options", () 
     assert.deepEqual(await drawnLines(page, "new"), ['{line="new"}']);
   }));
 
-test("no view shows the result of the previous expression while the next one loads", async () => {
-  for (const [tab, result] of [["table", "table"], ["graph", ".legend"], ["explain", ".tree"], ["raw", "table"], ["alert", "table"]]) {
-    await open(panel(tab, "up"), async (page) => {
+test("no view shows the result of the previous expression while the next one loads", () =>
+  open(panel("table", "up"), async (page) => {
+    await page.route(/api\/v1\/.*sleepy/, () => {});
+    await press(page, "More");
+    for (const [view, result] of [["Table", "table"], ["Graph", ".legend"], ["Explain", ".tree"], ["Raw samples", "table"], ["As an alert", "table"]]) {
+      await press(page, view);
       await page.locator(`.panel ${result}:visible`).first().waitFor();
-      await page.route(/api\/v1\/.*sleepy/, () => {});
       await run(page, "sleepy");
       await sees(page, "Loading…");
-      assert.equal(await page.locator(`.panel ${result}`).count(), 0, tab);
-    });
-  }
-});
+      assert.equal(await page.locator(`.panel ${result}`).count(), 0, view);
+      await page.goBack();
+    }
+  }));
 
 test("a line that is chosen in the legend does not hide the lines of the next expression", () =>
   open(panel("graph", `${constant("a", 1)} or ${constant("b", 2)}`), async (page) => {
@@ -75,19 +77,21 @@ test("a graph that is opened an hour after the last run ends now", () =>
     assert.equal(new URL(request.url()).searchParams.get("end"), String(later));
   }));
 
-test("Run repeats a canceled query at a chosen time", async () => {
-  for (const [tab, result] of [["table", "1 series in"], ["graph", "1 series in"], ["raw", "stored sample"], ["alert", "would have fired"]]) {
-    await open(panel(tab, "", "&g0.end_input=2026-01-01 00:00"), async (page) => {
-      await page.route(/api\/v1\/query(_range)?\?.*sleepy/, () => {});
-      await run(page, "absent(sleepy)");
+test("Run repeats a canceled query at a chosen time", () =>
+  open(panel("explain", "absent(sleepy)", "&g0.end_input=2026-01-01 00:00"), async (page) => {
+    let isSlow = true;
+    await page.route(/api\/v1\/query(_range)?\?.*sleepy/, (route) => isSlow || route.continue());
+    await press(page, "More");
+    for (const [view, result] of [["Table", "1 series in"], ["Graph", "1 series in"], ["Raw samples", "stored sample"], ["As an alert", "would have fired"]]) {
+      isSlow = true;
+      await press(page, view);
       await press(page, "Cancel");
       await sees(page, "Canceled.");
-      await page.unrouteAll();
+      isSlow = false;
       await press(page, "Run");
       await sees(page, result);
-    });
-  }
-});
+    }
+  }));
 
 test("a refresh keeps the graph and what is being typed", () =>
   open(panel("graph", "up", "&refresh=1s"), async (page) => {

@@ -1,10 +1,11 @@
 /**
- * What is drawn follows from the URL alone: after each of a generated sequence of actions, a second window loads the URL and shows the same.
+ * What is drawn follows from the URL alone: during a generated sequence of actions, a second window loads the URL and shows the same.
  *
  * RINGWOOD_SEEDS=1,2,3 chooses other sequences.
  */
 
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
 
@@ -15,7 +16,9 @@ import { panel, paste, press, run } from "./panel.js";
 /** @typedef {<T>(choices: T[]) => T} Pick */
 
 const SEEDS = (process.env.RINGWOOD_SEEDS ?? "1,2").split(",").map(Number);
-const ACTIONS_PER_SEED = 16;
+const ACTIONS_PER_SEED = 18;
+/** Loading a window takes much longer than an action. */
+const ACTIONS_PER_RELOAD = 3;
 const TIMEOUT_MS = 30_000;
 
 /** They differ in their units, lines, limits and selectors. One has no result, and one has a mistake. */
@@ -74,14 +77,26 @@ async function shown() {
   const text = result.map((part) => part.innerText).join("\n");
   if (!text || /…|^No result\.$/m.test(text)) return null;
   const controls = [...panel.querySelectorAll(":is(input, [aria-pressed]):not(.options *)")];
-  const hash = (data) => [...data].reduce((sum, sign) => (Math.imul(sum, 31) + sign.charCodeAt(0)) | 0, 0);
   return {
     editor: panel.querySelector(".editor").shadowRoot?.querySelector(".cm-content")?.textContent,
     // The cost of a query differs from run to run, and the rows of a table have no order.
     lines: text.replace(/ in [\d.]+ [µm]?s(, [\d,]+ samples?)?/, "").split("\n").sort(),
     controls: controls.map((control) => control.ariaPressed ?? (control.type === "checkbox" ? control.checked : control.value)),
-    pictures: [...panel.querySelectorAll("canvas")].map((canvas) => hash(canvas.toDataURL())),
+    pictures: [...panel.querySelectorAll("canvas")].map((canvas) => canvas.toDataURL()),
   };
+}
+
+/**
+ * Waits until a window has loaded its result, and returns what it shows, with a hash in place of each picture.
+ * @param {Page} page
+ */
+async function loaded(page) {
+  const deadline = Date.now() + TIMEOUT_MS;
+  while (Date.now() < deadline) {
+    const found = await page.evaluate(shown);
+    if (found) return { ...found, pictures: found.pictures.map((picture) => hash("sha1", picture)) };
+  }
+  throw new Error(`The result of ${page.url()} does not arrive.`);
 }
 
 /**
@@ -93,17 +108,16 @@ async function shown() {
 async function showsTheSame(page, reloaded, done) {
   await reloaded.goto(page.url());
   const deadline = Date.now() + TIMEOUT_MS;
-  let [actual, expected] = [null, null];
-  while (Date.now() < deadline && !(actual && isDeepStrictEqual(actual, expected))) {
-    [actual, expected] = await Promise.all([page.evaluate(shown), reloaded.evaluate(shown)]);
-  }
+  let actual, expected;
+  do {
+    [actual, expected] = await Promise.all([loaded(page), loaded(reloaded)]);
+  } while (!isDeepStrictEqual(actual, expected) && Date.now() < deadline);
   const where = `${page.url()} after: ${done.join(", ")}`;
-  assert.ok(actual && expected, `A window still loads ${where}`);
   assert.deepEqual({ where, ...actual }, { where, ...expected });
 }
 
 for (const seed of SEEDS) {
-  test(`a reload shows the same after each action of the sequence ${seed}`, () =>
+  test(`a reload shows the same after the actions of the sequence ${seed}`, () =>
     open(panel("graph", "up > 0", "&g0.range_input=1m"), async (page) => {
       // Both windows stand still at a time up to which all scrapes are stored.
       const { data } = await (await page.request.get(`${base}api/v1/query?query=min(timestamp(up))`)).json();
@@ -113,7 +127,7 @@ for (const seed of SEEDS) {
       await press(page, "More");
       const pick = picker(seed);
       const done = [];
-      await showsTheSame(page, reloaded, done);
+      await loaded(page);
       while (done.length < ACTIONS_PER_SEED) {
         const [name, [selector, act]] = pick(Object.entries(ACTIONS));
         const control = pick(await page.locator(selector).all());
@@ -122,7 +136,7 @@ for (const seed of SEEDS) {
         // A chart emphasizes the line below the pointer.
         await page.mouse.move(0, 0);
         done.push(name);
-        await showsTheSame(page, reloaded, done);
+        await (done.length % ACTIONS_PER_RELOAD === 0 ? showsTheSame(page, reloaded, done) : loaded(page));
       }
     }));
 }
