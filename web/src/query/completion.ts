@@ -81,6 +81,8 @@ export const completion = {
     // The expression may be complete, and Enter would accept an operator instead of running it.
     if (!context.explicit && context.matchBefore(/[)\]}]/)) return null;
     const result = await strategy.promQL(context);
+    // The editor closes an open list when it loses the focus. A list that opened later would stay, and cover the controls below.
+    if (context.view && context.view.root.activeElement !== context.view.contentDOM) return null;
     return result && !client.isComplete ? { ...result, validFor: undefined } : result;
   },
 };

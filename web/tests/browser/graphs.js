@@ -134,6 +134,12 @@ test("names with dots and bitwise operators are completed", () =>
     assert.equal(await page.locator(".cm-content").textContent(), "http.server.active bitand");
   }));
 
+test("completions that arrive after the editor has lost the focus do not cover the controls", () =>
+  open("", async (page) => {
+    await Promise.all([page.waitForResponse(/api\/v1\/metadata/), paste(page, "node_loa"), page.waitForResponse(/format_query/)]);
+    assert.equal(await page.locator(".cm-tooltip-autocomplete").count(), 0);
+  }));
+
 test("the editor marks what the server refuses, and nothing else", () =>
   open("", async (page) => {
     const marks = page.locator(".cm-lintRange, .cm-lintPoint");
