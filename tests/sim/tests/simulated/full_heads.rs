@@ -166,7 +166,8 @@ async fn stored_series_that_become_large_histograms_stop_growing_and_leave_the_r
         let bench = Bench::start().await;
         assert_eq!(bench.push("us", "steady", 0..10, histogram(60, 1)).await, BTreeSet::new());
         assert_eq!(bench.push("eu", "latency", 0..series, first_value).await, BTreeSet::new());
-        for step in 1..=31 {
+        // The series take the most memory with 31 samples, because the next one makes the head compress them.
+        for step in 1..=30 {
             bench.clock.sleep(Duration::from_secs(1)).await;
             let reasons = bench.push("eu", "latency", 0..series, histogram(160, step)).await;
             assert!(!reasons.is_empty() && reasons.iter().all(|it| it.contains("the metric latency")), "{reasons:?}");
