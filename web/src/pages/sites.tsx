@@ -9,6 +9,7 @@ import { STATE_WORDS } from "../sites/parts.tsx";
 import { isBehind, type SiteState, STATES } from "../sites/site.ts";
 import { usePublishedCount } from "../state/counts.ts";
 import { useListParameter, useParameter } from "../state/location.ts";
+import { Drops } from "../storage/drops.tsx";
 import { roughDuration } from "../text/duration.ts";
 import { search } from "../text/filter.ts";
 import { whole } from "../text/number.ts";
@@ -52,6 +53,7 @@ export default function SitesPage() {
       {rows.some((site) => site.refusedSeries !== undefined) && (
         <p class="quiet">Refused series are not stored, because a label explodes, the heads are full, or a limit is reached. Their number leads to the site's largest metrics.</p>
       )}
+      <Drops />
       {found.length > 0 && <GrowingTable label="Sites" rows={found} reset={filter + states.join()} name={(site) => site.name} columns={COLUMNS} />}
       {rows.length > 0 && found.length === 0 && <NoMatch what="site" />}
       {fleet.isLoaded && rows.length === 0 && (

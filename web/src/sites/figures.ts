@@ -27,7 +27,7 @@ export function useFigures({ label, sites, withoutRing }: Fleet): { rows: SiteFi
   const alerts = useAnswer<{ alerts: Alert[] }>("alerts", {}, 15);
   const down = useVector(sites.size > 0 ? `count by (${by}) (up == 0)` : null);
   const targets = useVector(withoutRing && `count by (${by}) (up${withoutRing})`);
-  const series = useVector(withoutRing && `sum by (${by}) (scrape_samples_scraped${withoutRing})`);
+  const series = useVector(withoutRing && `sum by (${by}) (scrape_samples_post_metric_relabeling${withoutRing})`);
   const builds = useVector(withoutRing && `group by (${by}, version, ringwood_version) (prometheus_build_info${withoutRing})`);
   usePublishedCount("firing", alerts.answer && countAlerts(alerts.answer.data.alerts, "firing"));
   const requests = [alerts, down, targets, series, builds];
