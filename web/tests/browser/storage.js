@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { looksRight } from "./looks.js";
-import { open, sees } from "./open.js";
+import { base, open, sees } from "./open.js";
 
 const GIB = 2 ** 30;
 
@@ -49,7 +49,7 @@ test("an explosion is shown for its site and tenant, until an entry takes the pl
     assert.equal(await page.getByText("ringwood ctl drop add").count(), 0);
     await looksRight(page, "cardinality-drops");
 
-    await page.getByRole("navigation").getByRole("link", { name: "Sites" }).click();
+    await page.goto(`${base}sites`);
     await page.getByRole("table", { name: "Sites" }).waitFor();
     const cells = page.getByRole("table", { name: "Dropped or summed series" }).locator("td");
     await cells.first().waitFor();
