@@ -17,7 +17,9 @@ export function button(page: Page, name: string): Locator {
   return page.getByRole("button", { name, exact: true });
 }
 
-/** Waits until a page has the answers to its first requests and to those that follow from them. */
-export async function settle(page: Page): Promise<void> {
-  await page.waitForLoadState("networkidle");
+/** Runs an action, and waits for the answer to the query with this text that follows from it. */
+export async function withQuery(page: Page, text: string, action: () => Promise<unknown>): Promise<void> {
+  const answer = page.waitForResponse((response) => new URL(response.url()).searchParams.get("query")?.includes(text) ?? false);
+  await Promise.all([answer, action()]);
+  await (await answer).finished();
 }

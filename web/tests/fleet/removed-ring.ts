@@ -6,18 +6,18 @@ import { test } from "node:test";
 import type { Page } from "playwright-core";
 
 import { open, sees } from "../browser/open.js";
-import { choice, menuLink, NOT_FOUND_ADVICE, settle } from "./page.ts";
+import { choice, menuLink, NOT_FOUND_ADVICE, withQuery } from "./page.ts";
 
 test("a site leaves Sites with its ring", () =>
-  open("sites", async (page: Page) => {
-    await settle(page);
+  open("status", async (page: Page) => {
+    // The page sends this query once it knows that `north` has samples and no ring.
+    await withQuery(page, 'scrape_samples_scraped{cluster=~"north"}', () => menuLink(page, "Sites").click());
     assert.deepEqual(await page.getByRole("table", { name: "Sites" }).locator("tbody b").allTextContents(), ["east", "west"]);
     await menuLink(page, "Sites").waitFor();
   }));
 
 test("the menu does not count the targets of a removed ring", () =>
   open("status", async (page: Page) => {
-    await settle(page);
     await menuLink(page, "Targets 1 down").waitFor();
   }));
 

@@ -7,7 +7,7 @@ import type { Page } from "playwright-core";
 
 import { looksRight } from "../browser/looks.js";
 import { isReadable, open, PHONE, sees } from "../browser/open.js";
-import { button, choice, menuLink, NOT_FOUND_ADVICE, settle } from "./page.ts";
+import { button, choice, menuLink, NOT_FOUND_ADVICE } from "./page.ts";
 
 test("the pages about sites are readable on a wide and a narrow screen", () =>
   open("status", async (page: Page) => {
@@ -85,7 +85,8 @@ test("the menu and Targets count no target of the silent site as down", () =>
 
 test("the closed menu of a phone shows what needs attention, and leads there", () =>
   open("targets?site=west", async (page: Page) => {
-    await settle(page);
+    await sees(page, "1 of 1 up");
+    await menuLink(page, "Alerts 2 firing").waitFor();
     await looksRight(page, "targets of a fleet");
     for (const name of ["1 down", "1 silent"]) await page.getByRole("link", { name, exact: true }).waitFor();
     await page.getByRole("link", { name: "2 firing", exact: true }).click();

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { Page } from "playwright-core";
 
 import { open, sees } from "../browser/open.js";
-import { button, menuLink, settle } from "./page.ts";
+import { button, menuLink, withQuery } from "./page.ts";
 
 test("Cluster leads with the gateway, and advises no removal of a site", () =>
   open("cluster", async (page: Page) => {
@@ -17,7 +17,7 @@ test("Cluster leads with the gateway, and advises no removal of a site", () =>
 
 test("the menu and Targets agree that no target is known to be down", () =>
   open("status", async (page: Page) => {
-    await settle(page);
+    await withQuery(page, "up == 0", () => page.reload());
     await menuLink(page, "Sites 2 silent").waitFor();
     await menuLink(page, "Targets").click();
     await sees(page, "ring west has no scraper in contact");
