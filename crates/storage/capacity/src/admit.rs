@@ -8,9 +8,6 @@ use crate::{Charge, Fill, Growth, Line, Refusal, Variety};
 /// would pass for a rollout, and take all.
 const EXCUSED_PART: u64 = 3;
 
-/// A stored series is blamed for its refusal if its charge would rise by this much. An ordinary histogram gains a few buckets at a time.
-const NOTABLE_RISE_BYTES: u64 = 10_000;
-
 /// What the leader of a shard knows about the heads that would store a record.
 #[derive(Clone, Copy, Debug)]
 pub struct Heads<'a> {
@@ -35,7 +32,7 @@ pub enum SeriesKind {
     Report,
     /// The series is stored in another part of its target, which has been split. No limit refuses it.
     Continued,
-    /// The series is stored, and has a larger histogram than it is charged for. Only [`Line::Overrun`] limits it.
+    /// The series is stored, and has a larger histogram than it is charged for. Below [`Line::Overrun`], no limit refuses it.
     Growing,
 }
 
@@ -74,18 +71,14 @@ pub fn admit(heads: Heads<'_>, wanted: &[Wanted]) -> Decision {
     let mut decision = Decision { verdicts: vec![Ok(()); wanted.len()], growth: Growth::default() };
     for at in order {
         let (Wanted { leaf, kind, .. }, bytes) = (wanted[at], wanted[at].charge.bytes());
-        let in_reserve_bytes = bytes.saturating_sub(fill.free_bytes(Line::Reserve));
-        decision.verdicts[at] = match kind {
-            SeriesKind::Growing if bytes > fill.free_bytes(Line::Overrun) => {
-                Err(if bytes >= NOTABLE_RISE_BYTES { Refusal::OverShare(leaf) } else { Refusal::Full })
-            }
-            SeriesKind::Ordinary | SeriesKind::Report if in_reserve_bytes > 0 => {
-                shares.take(leaf, in_reserve_bytes).inspect(|()| decision.growth.add(leaf, in_reserve_bytes))
-            }
-            _ => Ok(()),
-        };
+        let line = if kind == SeriesKind::Growing { Line::Overrun } else { Line::Reserve };
+        let share_bytes = bytes.saturating_sub(fill.free_bytes(line));
+        if share_bytes > 0 {
+            decision.verdicts[at] = shares.take(leaf, share_bytes);
+        }
         if decision.verdicts[at].is_ok() {
             fill = fill.with(bytes);
+            decision.growth.add(leaf, share_bytes);
         }
     }
     decision

@@ -13,7 +13,7 @@ pub enum Line {
     Urgent,
     /// The limit itself.
     Limit,
-    /// Stored series may grow until 110 %. The tenth above the limit keeps ordinary histograms whole while new series fill the heads.
+    /// From 105 % on, the growth of stored series needs a share, too. So ordinary histograms stay whole while new series fill the heads.
     Overrun,
 }
 
@@ -24,7 +24,7 @@ impl Line {
             Self::Reserve => 85,
             Self::Urgent => 95,
             Self::Limit => 100,
-            Self::Overrun => 110,
+            Self::Overrun => 105,
         }
     }
 }

@@ -4,7 +4,7 @@
 //! delta is added once, and one that a later one has overtaken is added nevertheless.
 
 pub(crate) mod counted;
-mod total;
+pub(crate) mod total;
 
 use std::sync::Arc;
 

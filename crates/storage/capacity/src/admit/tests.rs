@@ -53,7 +53,8 @@ impl Node {
         let Self { own_growth, others_growth, replaced, variety, .. } = &*self;
         let decision =
             admit(Heads { fill: self.fill(), own_growth, others_growth, replaced, variety: *variety }, wanted);
-        self.series += decision.verdicts.iter().flatten().count() as u64;
+        let admitted = wanted.iter().zip(&decision.verdicts).filter(|(_, verdict)| verdict.is_ok());
+        self.series += admitted.map(|(series, _)| u64::from(series.charge.units())).sum::<u64>();
         self.own_growth.extend(decision.growth.iter());
         self.own_growth.bound();
         decision.verdicts
@@ -211,18 +212,25 @@ fn within_a_record_reports_and_small_metrics_come_first() {
 }
 
 #[test]
-fn stored_series_grow_until_a_tenth_above_the_limit_and_take_no_share() {
+fn stored_series_grow_freely_until_a_twentieth_above_the_limit_and_then_by_their_share() {
     let of_cells = |cells| charge(SeriesShape { samples: SampleShape::Histogram { cells }, ..SeriesShape::default() });
-    let blamed = Err(Refusal::OverShare(wanted(METRIC, 0).leaf));
-    for (what, series, from, to, expected) in [
-        ("two buckets in full heads", 10_000, of_cells(50), of_cells(52), vec![Ok(()); 3]),
-        ("floats that become histograms", 10_920, Charge::ORDINARY, of_cells(1), vec![Ok(()), Ok(()), blamed]),
-        ("many buckets above the line", 11_000, of_cells(1), of_cells(160), vec![blamed; 3]),
-        ("two buckets above the line", 11_000, of_cells(50), of_cells(52), vec![Err(Refusal::Full); 3]),
-    ] {
-        let mut node = Node::with_series(series);
-        let growing = Wanted { charge: to.rise_from(from).unwrap(), kind: SeriesKind::Growing, ..wanted(METRIC, 0) };
-        assert_eq!(node.decide(&[growing; 3]), expected, "{what}");
+    let growing = |sender, from, to: Charge| Wanted {
+        charge: to.rise_from(from).unwrap(),
+        kind: SeriesKind::Growing,
+        ..wanted(sender, 0)
+    };
+    let two_buckets = growing(OTHER_JOB, of_cells(50), of_cells(52));
+    let mut full = Node::with_series(8_500);
+    full.offer(TENANT, 2_000);
+    assert_eq!(full.decide(&[two_buckets; 100]), [Ok(()); 100], "new series have used up the tenant's share");
+
+    for (what, from, to) in [("floats", Charge::ORDINARY, of_cells(1)), ("buckets", of_cells(1), of_cells(160))] {
+        let mut node = Node::with_series(5_000);
+        let exploding = growing(METRIC, from, to);
+        let verdicts = node.decide(&[exploding; 300]);
+        assert_eq!(verdicts.last(), Some(&Err(Refusal::OverShare(exploding.leaf))), "{what}");
+        assert!((10_900..=11_000).contains(&node.series), "{what}: {}", node.series);
+        assert_eq!(node.decide(&[two_buckets; 20]), [Ok(()); 20], "{what}");
         assert_eq!(node.offer(OTHER_METRIC, 300), 300, "a new pod after {what}");
     }
 }

@@ -1,5 +1,5 @@
 //! Finds the stored series whose histograms in a record would raise their charges. For example, a float becomes a histogram, or a
-//! histogram goes from 40 buckets to 160.
+//! histogram goes from 40 buckets to 160. For a delta or an increase, the total counts, because the head stores that.
 
 use capacity::SeriesKind;
 use model::{LayoutHash, Value};
@@ -7,8 +7,10 @@ use record::{LayoutChange, LayoutDefinition, PushedBatch, PushedRef, References,
 
 use super::candidate::NewSeries;
 use super::new_series::target_of;
+use crate::deltas::total::total_after;
 use crate::encoding::histogram::histogram_shape;
-use crate::push::lookup::{Found, find_series};
+use crate::encoding::sample::{Timed, sample_shape};
+use crate::push::lookup::find_series;
 use crate::store::members::NONE;
 use crate::store::series_store::SeriesStore;
 use crate::store::target::Target;
@@ -20,7 +22,9 @@ pub(crate) fn growing_scraped_series(store: &SeriesStore, row: &ScrapeRow<'_>) -
     let growing = row.histograms.iter().filter_map(|(slot, histogram)| {
         let member = members.get(*slot as usize).copied().filter(|member| *member != NONE)?;
         let series = Some(target.members.series[member as usize]).filter(|series| *series != NONE)?;
-        let charge = store.charges.rise(series, histogram_shape(histogram))?;
+        let totals = target.totals.as_ref().filter(|_| row.increases.slots.binary_search(slot).is_ok());
+        let stored = totals.map_or_else(|| histogram.clone(), |it| it.histogram_after(series, histogram.clone()));
+        let charge = store.charges.rise(series, histogram_shape(&stored))?;
         let labels = target.members.labels(member, &store.index);
         Some(NewSeries { position: *slot, labels, kind: SeriesKind::Growing, charge })
     });
@@ -52,13 +56,13 @@ pub(crate) fn growing_pushed_series(
     let pushed: Vec<PushedRef<'_>> = pushed.iter().collect();
     let found = find_series(store, &pushed, references).unwrap_or_default();
     let growing = (0..).zip(pushed.iter().zip(found)).filter_map(|(position, (series, found))| {
-        let shapes = series.samples.iter().filter_map(|(_, value)| match value {
-            Value::Histogram(histogram) => Some(histogram_shape(histogram)),
-            Value::Float(_) => None,
-        });
-        let (largest, Found { fingerprint, place }) = (shapes.max()?, found);
-        let place = place.or_else(|| store.find_pushed(fingerprint))?;
-        let charge = store.charges.rise(store.standalone.get(place)?.id(), largest)?;
+        let histograms = series.samples.iter().filter(|(_, value)| matches!(value, Value::Histogram(_)));
+        let (time, value) = histograms.max_by_key(|(_, value)| sample_shape(value, false))?;
+        let place = found.place.or_else(|| store.find_pushed(found.fingerprint))?;
+        let stored = store.standalone.get(place)?;
+        let sample = Timed { time: *time, value: value.clone(), start: 0 };
+        let sample = if series.delta.is_some() { total_after(stored.last().as_ref(), &sample)? } else { sample };
+        let charge = store.charges.rise(stored.id(), sample.shape())?;
         Some(NewSeries { position, labels: store.labels_of_pushed(place), kind: SeriesKind::Growing, charge })
     });
     growing.collect()

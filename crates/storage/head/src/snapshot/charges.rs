@@ -16,12 +16,13 @@ use crate::store::series_store::SeriesStore;
 pub(super) fn restore_charges(store: &mut SeriesStore) {
     let mut charges = label_charges(store);
     for series in store.standalone.iter() {
-        series.unpacked_samples().for_each(|sample| charges.note_sample(series.id(), sample.shape()));
+        let samples = series.unpacked_samples().filter(|sample| !sample.value.is_stale());
+        samples.for_each(|sample| charges.note_sample(series.id(), sample.shape()));
     }
     for target in store.targets.iter().flatten() {
         for (member, histogram) in target.rows.iter().flat_map(|row| &row.histograms) {
             let series = target.members.series[*member as usize];
-            if series != NONE {
+            if series != NONE && !histogram.is_stale() {
                 charges.note_sample(series, histogram_shape(histogram));
             }
         }

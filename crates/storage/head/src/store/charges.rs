@@ -42,13 +42,18 @@ impl Charges {
         Some(shape)
     }
 
-    /// Raises the charge of a series if a sample is larger than its earlier ones. A smaller sample, such as a staleness marker, lowers
-    /// nothing, because the earlier samples are still in memory.
-    #[inline]
+    /// Lets the charge of a series follow its newest sample, which is no staleness marker. Earlier, larger samples stay in memory for
+    /// some minutes, but the measurement of the head has those.
+    ///
+    /// A charge falls only by more than a quarter, so that a histogram whose buckets come and go need not ask for memory each time.
     pub(crate) fn note_sample(&mut self, series: u32, samples: SampleShape) {
-        if samples != SampleShape::Float && self.large.get(&series).is_none_or(|shape| shape.samples < samples) {
-            let shape = self.remove(series).unwrap_or_default();
-            self.add(series, SeriesShape { samples, ..shape });
+        let former = self.large.get(&series).copied().unwrap_or_default();
+        let shape = SeriesShape { samples, ..former };
+        let has_shrunk = matches!(former.samples, SampleShape::Histogram { .. })
+            && 4 * charge(shape).bytes() < 3 * charge(former).bytes();
+        if samples > former.samples || has_shrunk {
+            self.remove(series);
+            self.add(series, shape);
         }
     }
 

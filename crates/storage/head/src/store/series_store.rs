@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use capacity::SampleShape;
 use imbl::OrdMap;
 use index::{Additions, IdsByHash, Index, PairId, Postings, RoaringBitmap};
 use model::{Labels, LabelsRef, Matcher, TargetId};
@@ -150,10 +151,15 @@ impl SeriesStore {
     ) -> Appended {
         let bounds = rules.bounds(self.newest);
         let (time, shape) = (sample.time, sample.shape());
+        // Most samples are floats of series that have only floats, and need no look at the charges.
+        let has_large_samples = self.standalone.get(at).is_some_and(|it| it.unpacked_samples().next().is_some());
+        let may_change_charge = (has_large_samples || shape != SampleShape::Float) && !sample.value.is_stale();
         let mut series = self.standalone.get_mut(at);
         let appended = series.append(sample, &bounds, &mut closed.for_standalone(at));
         if appended == Appended::Stored {
-            self.charges.note_sample(series.id(), shape);
+            if may_change_charge {
+                self.charges.note_sample(series.id(), shape);
+            }
             self.note_stored(time);
         }
         appended

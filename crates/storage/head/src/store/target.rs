@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use capacity::SampleShape;
 use index::Index;
 use model::{Histogram, LayoutHash, SeriesHash, TargetId, TimeRange};
 use ring::{Key, SiteId};
@@ -289,8 +290,10 @@ impl Target {
             let column = self.members.columns[member as usize];
             column != NONE && present.contains(column as usize)
         };
-        for member in self.alive_histograms.difference(&now).copied().filter(|member| !is_float(*member)) {
-            if is_mine(member) {
+        for member in self.alive_histograms.difference(&now).copied() {
+            if is_float(member) {
+                charges.note_sample(self.members.series[member as usize], SampleShape::Float);
+            } else if is_mine(member) {
                 histograms.push((member, Arc::new(Histogram::stale())));
             }
         }

@@ -41,12 +41,17 @@ impl Totals {
 
     /// Adds an increase to the total of a series of histograms, and returns the new total.
     pub(crate) fn add_histogram(&mut self, series: u32, increase: Arc<Histogram>) -> Arc<Histogram> {
-        let total = match self.by_series.get(&series) {
-            Some(Value::Histogram(total)) => sum(total, &increase).map_or(increase, Arc::new),
-            _ => increase,
-        };
+        let total = self.histogram_after(series, increase);
         self.by_series.insert(series, Value::Histogram(total.clone()));
         total
+    }
+
+    /// The total that a series of histograms would have after an increase.
+    pub(crate) fn histogram_after(&self, series: u32, increase: Arc<Histogram>) -> Arc<Histogram> {
+        match self.by_series.get(&series) {
+            Some(Value::Histogram(total)) => sum(total, &increase).map_or(increase, Arc::new),
+            _ => increase,
+        }
     }
 
     /// Forgets the totals of series whose ids may be given to other series.

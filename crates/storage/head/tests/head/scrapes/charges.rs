@@ -164,3 +164,48 @@ fn a_refused_histogram_of_a_scrape_is_not_stored_and_raises_no_charge() {
     assert_eq!((answer.stored, answer.refused_series, answer.reason.as_deref()), (11, 90, Some("full")));
     assert_eq!(head.charged_units(), 1 + 10 * LARGE_UNITS + 90 * SMALL_UNITS);
 }
+
+#[test]
+fn a_charge_falls_with_the_next_sample_after_a_rollback() {
+    for store in [scrape as Store, push] {
+        let mut head = Head::new(HeadLimits::default());
+        store(&mut head, 1000, Some(160));
+        assert!(head.charged_units() > 100 * 100);
+        store(&mut head, 2000, Some(10));
+        assert_eq!([&head, &reloaded(&head)].map(Head::charged_units), [1 + 100 * SMALL_UNITS; 2]);
+    }
+}
+
+#[test]
+fn a_histogram_that_becomes_a_float_again_is_charged_as_a_float() {
+    let (mut head, tenant) = (Head::new(HeadLimits::default()), TenantId::default());
+    scrape(&mut head, 1000, Some(10));
+    head.append_scrape(&tenant, &row_of(2000, definition(0..101), &zeros(101)));
+    assert_eq!(head.charged_units(), 101);
+
+    let mut head = Head::new(HeadLimits::default());
+    push(&mut head, 1000, Some(10));
+    let mut batch = PushedBatch::default();
+    for number in 0..=100 {
+        batch.begin(labels(number).borrowed());
+        batch.add_sample(2000, Value::Float(1.0), 0);
+    }
+    head.append_pushed(&tenant, batch.iter(), &PushOptions::default());
+    assert_eq!(head.charged_units(), 101);
+}
+
+#[test]
+fn the_leader_judges_an_increase_by_its_total() {
+    let (mut head, tenant, row) = (Head::new(HeadLimits::default()), TenantId::default(), zeros(1));
+    let increase = |time_ms, offset| {
+        let positive_spans = vec![Span { offset, length: 30 }];
+        let histogram = Arc::new(Histogram { positive_spans, ..Histogram::clone(&histogram(30)) });
+        let mut row = ScrapeRow { histograms: vec![(0, histogram)], ..row_of(time_ms, definition(0..1), &row) };
+        row.increases.slots = vec![0];
+        row.increases.since_tick_ms = time_ms - 1000;
+        row
+    };
+    head.append_scrape(&tenant, &increase(1000, 0));
+    let growing = [0, 100].map(|offset| head.view().growing_scraped_series(&tenant, &increase(2000, offset)).len());
+    assert_eq!(growing, [0, 1]);
+}
