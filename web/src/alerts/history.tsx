@@ -49,7 +49,7 @@ export function AlertHistory({ rule, labels }: { rule: AlertingRule; labels: Lab
     <div>
       <div class="controls">
         <Choice label="Range" value={length} options={[["1h", "1h"], ["6h", "6h"], ["1d", "1d"], ["1w", "1w"], ["4w", "4w"]]} change={setLength} />
-        {fired.answer && !fired.isLoading && <span class="quiet">Fired {count(Number(fired.answer.data.result[0]?.value?.[1] ?? 0), "time")} (coloured)</span>}
+        {fired.answer && <span class="quiet">Fired {count(Number(fired.answer.data.result[0]?.value?.[1] ?? 0), "time")} (coloured)</span>}
       </div>
       <Failure error={values.error ?? bounds.error ?? firing.error ?? fired.error} />
       <LineChart label={`History of ${rule.name}`} plot={plot} unit={unit} periods={periods} chosen={chosen} height={220} />

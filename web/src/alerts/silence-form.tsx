@@ -50,8 +50,10 @@ export function SilenceForm({ labels, done }: { labels: Labels; done: () => void
     try {
       const time = (at: number) => new Date(at * 1000).toISOString();
       const text = isRenewed ? `${RENEWED.mark} ${comment}` : comment;
+      // Alertmanager moves a past start to its own present. The present of a browser whose clock is ahead would delay the silence.
+      const startsAt = time(start ?? 0);
       if (weekly) await tell("alertmanagers/schedules", "POST", { matchers, ...weekly, duration: formatDuration(seconds ?? 0), createdBy: author, comment });
-      else await tell("alertmanagers/silences", "POST", { matchers, startsAt: time(from), endsAt: time(from + (seconds ?? 0)), createdBy: author, comment: text });
+      else await tell("alertmanagers/silences", "POST", { matchers, startsAt, endsAt: time(from + (seconds ?? 0)), createdBy: author, comment: text });
       done();
     } catch (fault) {
       setError(fault as Error);

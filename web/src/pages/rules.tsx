@@ -150,12 +150,11 @@ function Sites({ group }: { group: RuleGroup }) {
 }
 
 function RuleName({ rule, showsClass }: { rule: Rule; showsClass: boolean }) {
-  const [site] = useParameter("site");
   return (
     <>
       <b>
         {rule.type === "alerting" ? (
-          <PageLink page="alerts" parameters={{ search: rule.name, ...(site && { site }) }}>
+          <PageLink page="alerts" parameters={{ search: rule.name }}>
             <Wrapped text={rule.name} />
           </PageLink>
         ) : (

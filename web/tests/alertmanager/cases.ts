@@ -97,7 +97,7 @@ test("the pages say that Alertmanager fails, and not that nothing is muted", asy
     await page.getByRole("link", { name: /^Alerts/ }).click();
     await becomes(() => marks(page), { [idOf(SERVICE)]: "silenced" });
     proxy.failingPath = "/api/v2/alerts";
-    await page.clock.fastForward(60_000);
+    await page.clock.fastForward("10:00");
     await sees(page, /The marks of muted alerts may be out of date: .*500/);
     assert.deepEqual(await marks(page), { [idOf(SERVICE)]: "silenced" });
     await page.reload();
@@ -107,6 +107,7 @@ test("the pages say that Alertmanager fails, and not that nothing is muted", asy
     await becomes(() => mutesNow(page), { api: "unknown" });
     await fillSilence(page, "anyway", ["service", "=", "api"]);
     await sees(page, /It is not known which alerts this silence would mute: .*500/);
+    // The silence is active at once, although the clock of the browser is now ahead.
     await createButton(page).click();
     await becomes(() => mutesNow(page), { api: "unknown", anyway: "unknown" });
   });
@@ -141,7 +142,7 @@ test("a refresh keeps what is being typed into the form", () =>
       await field.fill(text);
       // A new silence in the table shows that the page has been rendered again.
       await silenceElsewhere(`typing ${label}`, ["service", "=", "web"]);
-      await page.clock.fastForward(60_000);
+      await page.clock.fastForward("10:00");
       await page.getByRole("table", { name: "Silences" }).getByText(`typing ${label}`).waitFor();
       assert.equal(await field.inputValue(), text);
     };

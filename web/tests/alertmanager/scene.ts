@@ -57,11 +57,11 @@ export async function silenceElsewhere(comment: string, ...matchers: Matcher[]):
 }
 
 /** Waits until `read` returns the expected value, and fails with the difference if it does not. */
-export async function becomes<T>(read: () => Promise<T>, expected: T, message?: string): Promise<void> {
+export async function becomes<T>(read: () => Promise<T>, expected: T, context?: string): Promise<void> {
   const deadline = Date.now() + 30_000;
   let actual = await read();
   while (!isDeepStrictEqual(actual, expected) && Date.now() < deadline) actual = await sleep(50).then(read);
-  assert.deepEqual(actual, expected, message && `${message}: ${JSON.stringify({ actual, expected })}`);
+  assert.deepEqual(actual, expected, JSON.stringify({ actual, expected, context }));
 }
 
 const ids = new Map<string, string>();
