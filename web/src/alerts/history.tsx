@@ -8,9 +8,10 @@ import { Legend } from "../chart/legend.tsx";
 import { LineChart } from "../chart/line-chart.tsx";
 import { lastRange, type Range, toPlot } from "../chart/plot.ts";
 import { Choice, Failure } from "../parts/basics.tsx";
+import { useTree } from "../query/tree.ts";
 import { useAnswer } from "../state/answer.ts";
 import { parseDuration } from "../text/duration.ts";
-import { type Node, threshold, toText } from "../text/expression.ts";
+import { threshold } from "../text/expression.ts";
 import { count } from "../text/number.ts";
 import { unitOf } from "../text/unit.ts";
 import { endOfMinute, firingSelector, timesFired } from "./firing.ts";
@@ -26,12 +27,12 @@ export function AlertHistory({ rule, labels }: { rule: AlertingRule; labels: Lab
     const seconds = parseDuration(length) ?? 21600;
     return lastRange(seconds, Math.max(1, Math.round(seconds / POINTS)), now);
   }, [length, now]);
-  const tree = useAnswer<Node>("parse_query", { query: rule.query }).answer?.data;
+  const { answer: tree, error: treeError } = useTree(rule.query);
   const limit = tree && threshold(tree);
   const declared = useDeclaredUnits(tree);
   const unit = tree ? unitOf(limit?.lhs ?? tree, declared) : null;
-  const values = useAnswer<QueryResult>(tree ? "query_range" : null, { query: limit ? toText(limit.lhs) : rule.query, ...range, unlisted: true });
-  const bounds = useAnswer<QueryResult>(limit ? "query_range" : null, { query: limit ? toText(limit.rhs) : "", ...range, unlisted: true });
+  const values = useAnswer<QueryResult>(tree ? "query_range" : null, { query: limit ? limit.lhs.text : rule.query, ...range, unlisted: true });
+  const bounds = useAnswer<QueryResult>(limit ? "query_range" : null, { query: limit ? limit.rhs.text : "", ...range, unlisted: true });
   // Rules may share a name and differ in their labels. A label with a template has another value in each alert.
   const fixedLabels = Object.fromEntries(Object.entries(rule.labels).filter(([, value]) => !value.includes("{{")));
   const alerts = firingSelector({ ...fixedLabels, ...labels, alertname: rule.name });
@@ -51,7 +52,7 @@ export function AlertHistory({ rule, labels }: { rule: AlertingRule; labels: Lab
         <Choice label="Range" value={length} options={[["1h", "1h"], ["6h", "6h"], ["1d", "1d"], ["1w", "1w"], ["4w", "4w"]]} change={setLength} />
         {fired.answer && <span class="quiet">Fired {count(Number(fired.answer.data.result[0]?.value?.[1] ?? 0), "time")} (coloured)</span>}
       </div>
-      <Failure error={values.error ?? bounds.error ?? firing.error ?? fired.error} />
+      <Failure error={treeError ?? values.error ?? bounds.error ?? firing.error ?? fired.error} />
       <LineChart label={`History of ${rule.name}`} plot={plot} unit={unit} periods={periods} chosen={chosen} height={220} />
       <Legend lines={plot.lines} unit={unit} chosen={chosen} choose={choose} />
     </div>

@@ -1,7 +1,6 @@
 /** The syntax tree of `/parse_query?texts=true`. */
 
-import { formatDuration } from "./duration.ts";
-import { labelName, quote } from "./series.ts";
+import { quote } from "./series.ts";
 
 export interface Matcher {
   name: string;
@@ -16,7 +15,7 @@ interface Printed {
 
 export interface Shifted extends Printed {
   offset: number;
-  offsetExpr: Node | null;
+  offsetExpr: object | null;
   offsetText: string;
   timestamp: number | null;
   startOrEnd: "start" | "end" | null;
@@ -38,19 +37,17 @@ export interface VectorSelector extends Shifted {
 
 export interface MatrixSelector extends Omit<VectorSelector, "type"> {
   type: "matrixSelector";
+  /** In milliseconds; 0 if the range is computed. */
   range: number;
-  rangeExpr: Node | null;
   rangeText: string;
 }
 
 export interface Subquery extends Shifted {
   type: "subquery";
   expr: Node;
+  /** In milliseconds; 0 if the range is computed. */
   range: number;
-  rangeExpr: Node | null;
   rangeText: string;
-  step: number;
-  stepExpr: Node | null;
 }
 
 export interface Aggregation extends Printed {
@@ -85,14 +82,6 @@ export interface Call extends Printed {
   args: Node[];
 }
 
-interface DurationExpression extends Printed {
-  type: "durationExpr";
-  op: string;
-  lhs: Node | null;
-  rhs: Node | null;
-  wrapped: boolean;
-}
-
 export type Node =
   | VectorSelector
   | MatrixSelector
@@ -100,8 +89,7 @@ export type Node =
   | Aggregation
   | Binary
   | Call
-  | DurationExpression
-  | { type: "numberLiteral"; text: string; val: string; duration?: boolean }
+  | { type: "numberLiteral"; text: string; val: string }
   | { type: "stringLiteral"; text: string; val: string }
   | { type: "parenExpr"; text: string; expr: Node }
   | { type: "unaryExpr"; text: string; op: string; expr: Node };
@@ -148,7 +136,6 @@ export function isScalar(node: Node): boolean {
   switch (node.type) {
     case "numberLiteral":
     case "stringLiteral":
-    case "durationExpr":
       return true;
     case "parenExpr":
     case "unaryExpr":
@@ -190,83 +177,4 @@ function withName(name: string, rest: string): string {
   if (/^[\p{L}_:][\p{L}\d_:.]*$/u.test(name)) return name + rest;
   const [brace] = /^\s*\{/.exec(rest) ?? [];
   return brace ? `{${quote(name)}, ${rest.slice(brace.length)}` : `{${quote(name)}}${rest}`;
-}
-
-export function toText(node: Node): string {
-  switch (node.type) {
-    case "numberLiteral":
-      return node.duration ? formatDuration(Number(node.val)) : node.val;
-    case "stringLiteral":
-      return quote(node.val);
-    case "parenExpr":
-      return `(${toText(node.expr)})`;
-    case "unaryExpr":
-      return `${node.op}${toText(node.expr)}`;
-    case "vectorSelector":
-      return `${selectorText(node)}${shiftText(node)}`;
-    case "matrixSelector":
-      return `${selectorText(node)}[${durationText(node.range, node.rangeExpr)}]${shiftText(node)}`;
-    case "subquery": {
-      const step = node.step || node.stepExpr ? durationText(node.step, node.stepExpr) : "";
-      return `${toText(node.expr)}[${durationText(node.range, node.rangeExpr)}:${step}]${shiftText(node)}`;
-    }
-    case "call":
-      return `${node.func.name}(${node.args.map(toText).join(", ")})`;
-    case "aggregation": {
-      const parameter = node.param ? `${toText(node.param)}, ` : "";
-      return `${node.op}${groupingText(node)}(${parameter}${toText(node.expr)})`;
-    }
-    case "binaryExpr":
-      return `${toText(node.lhs)} ${operatorText(node)} ${toText(node.rhs)}`;
-    case "durationExpr":
-      return durationExpressionText(node);
-  }
-}
-
-function selectorText({ name, matchers, anchored, smoothed }: VectorSelector | MatrixSelector): string {
-  const others = matchers.filter((matcher) => !(name && matcher.name === "__name__" && matcher.type === "="));
-  const isPlain = /^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name);
-  const parts = others.map((matcher) => `${labelName(matcher.name)}${matcher.type}${quote(matcher.value)}`);
-  if (name && !isPlain) parts.unshift(quote(name));
-  const extension = anchored ? " anchored" : smoothed ? " smoothed" : "";
-  return `${isPlain ? name : ""}${parts.length || !isPlain ? `{${parts.join(", ")}}` : ""}${extension}`;
-}
-
-function groupingText({ grouping, without }: Aggregation): string {
-  return grouping.length || without ? ` ${without ? "without" : "by"} (${grouping.map(labelName).join(", ")}) ` : "";
-}
-
-function operatorText({ op, bool, matching }: Binary): string {
-  const parts = [bool ? `${op} bool` : op];
-  if (matching && (matching.on || matching.labels.length || /one-to-many|many-to-one/.test(matching.card))) {
-    parts.push(`${matching.on ? "on" : "ignoring"} (${matching.labels.map(labelName).join(", ")})`);
-  }
-  if (matching && (matching.card === "many-to-one" || matching.card === "one-to-many")) {
-    const side = matching.card === "many-to-one" ? "left" : "right";
-    parts.push(`group_${side} (${matching.include.map(labelName).join(", ")})`);
-  }
-  const { lhs = null, rhs = null } = matching?.fillValues ?? {};
-  if (lhs !== null && lhs === rhs) parts.push(`fill (${lhs})`);
-  else {
-    if (lhs !== null) parts.push(`fill_left (${lhs})`);
-    if (rhs !== null) parts.push(`fill_right (${rhs})`);
-  }
-  return parts.join(" ");
-}
-
-function shiftText({ offset, offsetExpr, timestamp, startOrEnd }: Shifted): string {
-  const at = startOrEnd ? ` @ ${startOrEnd}()` : timestamp === null ? "" : ` @ ${(timestamp / 1000).toFixed(3)}`;
-  return offset || offsetExpr ? `${at} offset ${durationText(offset, offsetExpr)}` : at;
-}
-
-function durationText(ms: number, expression: Node | null): string {
-  return expression ? toText(expression) : formatDuration(ms / 1000);
-}
-
-function durationExpressionText({ op, lhs, rhs, wrapped }: DurationExpression): string {
-  let text: string;
-  if (op === "step" || op === "range") text = `${op}()`;
-  else if (op === "min_of" || op === "max_of") text = `${op}(${lhs && toText(lhs)}, ${rhs && toText(rhs)})`;
-  else text = lhs ? `${toText(lhs)} ${op} ${rhs && toText(rhs)}` : `${op}${rhs && toText(rhs)}`;
-  return wrapped ? `(${text})` : text;
 }

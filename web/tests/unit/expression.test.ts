@@ -1,17 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { type Node, renamed, selectors, threshold, toText } from "../../src/text/expression.ts";
+import { type Node, renamed, selectors, threshold } from "../../src/text/expression.ts";
 
 const up = { type: "vectorSelector", name: "up", matchers: [{ name: "__name__", type: "=", value: "up" }, { name: "job", type: "=~", value: 'a"|b' }], offset: 300000, offsetExpr: null, timestamp: null, startOrEnd: null, anchored: false, smoothed: false } as Node;
 const two = { type: "numberLiteral", val: "2" } as Node;
-
-test("expressions are written as PromQL", () => {
-  const sum = { type: "aggregation", op: "sum", expr: up, param: null, grouping: ["job", "my.label"], without: false } as Node;
-  const matching = { card: "many-to-one", labels: ["job"], on: true, include: ["team"], fillValues: { lhs: null, rhs: null } };
-  const text = toText({ type: "binaryExpr", op: "/", lhs: sum, rhs: two, bool: false, matching } as Node);
-  assert.equal(text, 'sum by (job, "my.label") (up{job=~"a\\"|b"} offset 5m) / on (job) group_left (team) 2');
-});
 
 test("a metric is renamed in place, with quotes if its new name needs them", () => {
   const selector = (position: number) => ({ type: "vectorSelector", name: "a", position }) as Node;
