@@ -11,7 +11,7 @@ import { choice, menuLink, NOT_FOUND_ADVICE, withQuery } from "./page.ts";
 test("a site leaves Sites with its ring", () =>
   open("status", async (page: Page) => {
     // The page sends this query once it knows that `north` has samples and no ring.
-    await withQuery(page, 'scrape_samples_scraped{cluster=~"north"}', () => menuLink(page, "Sites").click());
+    await withQuery(page, 'count by (cluster) (up{cluster=~"north"})', () => menuLink(page, "Sites").click());
     assert.deepEqual(await page.getByRole("table", { name: "Sites" }).locator("tbody b").allTextContents(), ["east", "west"]);
     await menuLink(page, "Sites").waitFor();
   }));
