@@ -27,32 +27,36 @@ groups:
   - {record: 'mistyped:rule', expr: node_laod1}
 "#;
 
-/// Returns Alertmanager's program if it, the browser and the exporter are installed. Otherwise the test is skipped.
-fn installed_alertmanager() -> Option<PathBuf> {
-    let Some(alertmanager) = testkit::tool("alertmanager") else {
-        testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
-        return None;
-    };
-    let browser = testkit::workspace_root().join("web/node_modules/playwright-core");
+/// Whether the browser and some further programs of Debian are installed. Otherwise the test is skipped.
+pub(crate) fn has_browser_and(programs: &[&str]) -> bool {
+    let driver = testkit::workspace_root().join("web/node_modules/playwright-core");
     let chromium = std::env::var_os("CHROMIUM").unwrap_or_else(|| "/usr/bin/chromium".into());
-    let needed = [
-        (browser.as_path(), "`npm ci` in web/ installs it"),
-        (Path::new(&chromium), "Debian's package has it"),
-        (Path::new(EXPORTER), "Debian's package has it"),
-    ];
-    if let Some((path, advice)) = needed.iter().find(|(path, _)| !path.try_exists().unwrap_or_default()) {
+    let of_debian = programs.iter().map(Path::new).chain([Path::new(&chromium)]);
+    let mut needed = of_debian
+        .map(|path| (path, "Debian's package has it"))
+        .chain([(driver.as_path(), "`npm ci` in web/ installs it")]);
+    let missing = needed.find(|(path, _)| !path.try_exists().unwrap_or_default());
+    if let Some((path, advice)) = missing {
         testkit::skip("the web pages in a browser", &format!("there is no {}: {advice}", path.display()));
-        return None;
     }
-    Some(alertmanager)
+    missing.is_none()
 }
 
-/// Runs a file of tests in `web/` with these environment variables.
-fn run_in_browser(file: &str, variables: &[(&str, String)]) {
+/// Returns Alertmanager's program if it, the browser and the exporter are installed. Otherwise the test is skipped.
+fn installed_alertmanager() -> Option<PathBuf> {
+    let alertmanager = testkit::tool("alertmanager");
+    if alertmanager.is_none() {
+        testkit::skip("the web pages in a browser", "there is no Alertmanager: `make real-parts` builds it");
+    }
+    alertmanager.filter(|_| has_browser_and(&[EXPORTER]))
+}
+
+/// Runs a file of tests in `web/` with its arguments and these environment variables.
+pub(crate) fn run_in_browser(arguments: &[&str], variables: &[(&str, String)]) {
     let web = testkit::workspace_root().join("web");
-    let tests = Command::new("node").arg(file).current_dir(web).envs(variables.iter().cloned()).output().unwrap();
+    let tests = Command::new("node").args(arguments).current_dir(web).envs(variables.iter().cloned()).output().unwrap();
     let [output, errors] = [tests.stdout, tests.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(tests.status.success(), "{output}\n{errors}");
+    assert!(tests.status.success(), "{arguments:?}:\n{output}\n{errors}");
 }
 
 #[test]
@@ -103,7 +107,7 @@ scrape_configs:
     });
     wait_until("Alertmanager is ready", TIMEOUT, || get(alerting, "/-/ready").filter(|(status, _)| *status == 200));
 
-    run_in_browser("tests/browser.js", &[("RINGWOOD_URL", format!("http://127.0.0.1:{port}/below/"))]);
+    run_in_browser(&["tests/browser.js"], &[("RINGWOOD_URL", format!("http://127.0.0.1:{port}/below/"))]);
 }
 
 /// The tests run a proxy in front of Alertmanager, with which they make it slow or fail.
@@ -129,5 +133,5 @@ fn the_pages_agree_with_alertmanager() {
         ("ALERTMANAGER_URL", format!("http://127.0.0.1:{alerting}/")),
         ("PROXY_PORT", proxy.to_string()),
     ];
-    run_in_browser("tests/alertmanager.ts", &variables);
+    run_in_browser(&["tests/alertmanager.ts"], &variables);
 }

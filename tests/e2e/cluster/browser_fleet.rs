@@ -7,6 +7,7 @@ use std::process::Command;
 
 use processes::free_ports;
 
+use crate::browser::{has_browser_and, run_in_browser};
 use crate::cluster::{TIMEOUT, binary, wait_until};
 use crate::http::{get, get_json};
 use crate::pages::Pages;
@@ -31,26 +32,14 @@ fn wait_for(port: u16, route: &str, text: &str, times: usize) {
 }
 
 fn run_stage(port: u16, stage: &str) {
-    let tests = Command::new("node")
-        .args(["tests/fleet.ts", stage])
-        .current_dir(testkit::workspace_root().join("web"))
-        .env("RINGWOOD_URL", format!("http://127.0.0.1:{port}/"))
-        .output()
-        .unwrap();
-    let [output, errors] = [tests.stdout, tests.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    assert!(tests.status.success(), "{stage}:\n{output}\n{errors}");
+    run_in_browser(&["tests/fleet.ts", stage], &[("RINGWOOD_URL", format!("http://127.0.0.1:{port}/"))]);
 }
 
 #[test]
 fn the_pages_follow_a_silent_site_its_removal_and_a_stopped_gateway() {
     let web = testkit::workspace_root().join("web");
-    let chromium = std::env::var_os("CHROMIUM").unwrap_or_else(|| "/usr/bin/chromium".into());
-    let needed = [
-        (web.join("node_modules/playwright-core"), "`npm ci` in web/ installs it"),
-        (chromium.into(), "Debian's package has it"),
-    ];
-    if let Some((path, advice)) = needed.iter().find(|(path, _)| !path.try_exists().unwrap_or_default()) {
-        return testkit::skip("the web pages of a fleet", &format!("there is no {}: {advice}", path.display()));
+    if !has_browser_and(&[]) {
+        return;
     }
     let temporary = tempfile::tempdir().unwrap();
     let folder = temporary.path();
