@@ -56,6 +56,10 @@ fn comparable(route: &str, (status, body): (u16, String)) -> (u16, Value) {
     {
         flags.retain(|name, _| name.starts_with("query."));
     }
+    // Only an operator is told why reports are missing, since the cause may have the addresses of nodes.
+    if let Some(Value::String(warning)) = body.pointer_mut("/warnings/0").filter(|_| route == "/api/v1/status/sites") {
+        warning.truncate(warning.find(": ").unwrap_or(warning.len()));
+    }
     (status, body)
 }
 
