@@ -44,6 +44,8 @@ pub struct SampledSeries<'a> {
     pub metric: &'a str,
     /// Whether the series has ended.
     pub has_ended: bool,
+    /// Whether the series has ended here because it goes on in another shard.
+    pub has_moved: bool,
     /// Whether the series has ended because the scrapes of its target fail, so that it is likely to return.
     pub may_return: bool,
     /// The charges of the series that this one stands for, in units.
@@ -56,6 +58,8 @@ enum Life {
     Alive,
     /// The series is missing from the newest row of its target. The head removes it together with its last sample.
     Missing,
+    /// The series goes on in another shard. The head removes it early only if the leader lists it.
+    Moved,
     /// The series has ended in another way, so the head removes it early only if the leader lists it.
     Over,
 }
@@ -87,7 +91,7 @@ pub(crate) fn sample_series(
         let value = |name| head.store.label_value(series, name).unwrap_or_default();
         let (site, job, metric) = (value(site_label.as_str()), value("job"), value(METRIC_NAME));
         let units = u64::from(stride) * u64::from(head.store.charges.of(series).units());
-        visit(SampledSeries { site, job, metric, has_ended, may_return, units });
+        visit(SampledSeries { site, job, metric, has_ended, has_moved: life == Life::Moved, may_return, units });
     }
 }
 
@@ -102,7 +106,11 @@ fn is_down(store: &SeriesStore, at: u32) -> bool {
 /// The ids of the series that only an early drop can remove, encoded as gaps.
 pub(crate) fn ended_series(head: &TenantHead, endings: &Endings<'_>) -> Vec<u32> {
     let mut judge = Judge::new(head, endings);
-    to_gaps(&(0..head.store.places.len()).filter(|series| judge.life(*series) == Some(Life::Over)).collect())
+    to_gaps(
+        &(0..head.store.places.len())
+            .filter(|series| matches!(judge.life(*series), Some(Life::Moved | Life::Over)))
+            .collect(),
+    )
 }
 
 /// Tells which series of one tenant have ended.
@@ -141,16 +149,15 @@ impl<'a> Judge<'a> {
         let is_idle = last.time < idle_before_ms && !self.head.quota.late.has(series.id(), idle_before_ms);
         let has_moved =
             |is_own: IsOwn<'_>| !is_own(Item::Series(labels_of(&self.head.store.index, series.pairs()).borrowed()));
-        let is_over = is_marker(&last.value)
-            || is_idle
-            || self.is_deleted(series.id(), last.time)
-            || self.endings.is_own.is_some_and(has_moved);
-        if is_over { Life::Over } else { Life::Alive }
+        if is_marker(&last.value) || is_idle || self.is_deleted(series.id(), last.time) {
+            return Life::Over;
+        }
+        if self.endings.is_own.is_some_and(has_moved) { Life::Moved } else { Life::Alive }
     }
 
     fn life_of_member(&mut self, at: u32, target: &Target, member: u32) -> Life {
         if self.endings.is_own.is_some_and(|is_own| !is_own(Item::Keyed(target.key()))) {
-            return Life::Over;
+            return Life::Moved;
         }
         // A deleted series returns with the next scrape, unless its target is gone for good.
         if let Some(last_ms) = target.last_time

@@ -118,8 +118,11 @@ impl Survey {
             for tenant in view.tenants() {
                 let mut add = |series: SampledSeries<'_>| {
                     let bytes = series.units * SERIES_BYTES;
-                    let table = if series.has_ended { &mut ended } else { &mut alive };
-                    table.add(leaf(tenant, series.site, series.job, series.metric), bytes);
+                    // The copy of a moved series is no growth, so its original must not excuse the growth of an explosion.
+                    if !series.has_moved {
+                        let table = if series.has_ended { &mut ended } else { &mut alive };
+                        table.add(leaf(tenant, series.site, series.job, series.metric), bytes);
+                    }
                     size.all_bytes += bytes;
                     size.ended_bytes += if series.has_ended { bytes } else { 0 };
                     size.returning_bytes += if series.may_return { bytes } else { 0 };
