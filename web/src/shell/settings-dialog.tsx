@@ -7,6 +7,8 @@ import { formatOffset } from "../text/time.ts";
 
 export function SettingsDialog({ close }: { close: () => void }) {
   const settings = useSettings();
+  // A request that names the default tenant would be refused the status of the cluster.
+  const chooseTenant = (name: string) => changeSettings({ tenant: name === DEFAULT_TENANT ? "" : name });
   const box = (name: "completion" | "linter", text: string) => (
     <label>
       <input type="checkbox" checked={settings[name]} onChange={(event) => changeSettings({ [name]: event.currentTarget.checked })} /> {text}
@@ -34,7 +36,7 @@ export function SettingsDialog({ close }: { close: () => void }) {
       </p>
       <p>
         <label>
-          Tenant <input defaultValue={settings.tenant} placeholder={DEFAULT_TENANT} autocapitalize="off" onChange={(event) => changeSettings({ tenant: event.currentTarget.value.trim() })} />
+          Tenant <input defaultValue={settings.tenant} placeholder={DEFAULT_TENANT} autocapitalize="off" onChange={(event) => chooseTenant(event.currentTarget.value.trim())} />
         </label>
       </p>
       <p>{box("completion", "Complete expressions while typing")}</p>

@@ -71,6 +71,16 @@ test("a filter that has not applied yet does not reach the next page", () =>
     assert.equal(new URL(page.url()).search, "");
   }));
 
+test("choosing the default tenant by its name changes nothing", () =>
+  open("cluster", async (page) => {
+    await page.getByRole("button", { name: "Tenant anonymous" }).click();
+    await page.getByRole("dialog").getByLabel("Tenant").fill("anonymous");
+    await page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
+    const status = page.waitForResponse("**/api/v1/status/cluster");
+    await page.reload();
+    assert.equal((await status).status(), 200);
+  }));
+
 test("settings apply to all pages", () =>
   open("status", async (page) => {
     await page.getByRole("button", { name: "Settings" }).click();
