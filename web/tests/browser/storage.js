@@ -35,10 +35,11 @@ test("an explosion is shown for its site and tenant, until an entry takes the pl
     await sees(page, command);
 
     await page.getByRole("button", { name: "Tenant anonymous" }).click();
-    await page.getByRole("dialog").getByLabel("Tenant").fill("anonymous");
-    const withTenant = page.waitForResponse((response) => response.url().includes("status/drops") && response.request().headers()["x-scope-orgid"] === "anonymous");
+    await page.getByRole("dialog").getByLabel("Tenant").fill("team-b");
     await page.keyboard.press("Enter");
-    await withTenant;
+    await page.getByText(text).waitFor({ state: "detached" });
+    await page.getByRole("dialog").getByLabel("Tenant").fill("anonymous");
+    await page.keyboard.press("Enter");
     await page.keyboard.press("Escape");
     await sees(page, command);
 
