@@ -137,7 +137,7 @@ export function LineChart(props: Props) {
         padding: [10, TIME_SPACE / 2, 0, 0],
         axes: [{ ...axis, values: TICKS, incrs: TIME_STEPS, space: TIME_SPACE, size: 44 }, { ...axis, ...valueAxis(notation, isLogarithmic, height) }],
         series: [{}, ...lines.map((line, index) => (isRaster ? UNDRAWN : seriesOptions(line, columns[index] ?? [], isStacked, lines.length)))],
-        bands: isStacked ? lines.slice(1).map((_, index) => ({ series: [index + 2, index + 1] as [number, number] })) : [],
+        bands: isStacked ? lines.filter((line) => !line.isDashed).slice(1).map((_, index) => ({ series: [index + 2, index + 1] as [number, number] })) : [],
         hooks: {
           drawClear: [(chart) => drawPeriods(chart, periods ?? [], token("--bad"))],
           draw: [(chart) => drawRaster(chart, isRaster ? lines : [], isLogarithmic), (chart) => drawExemplars(chart, exemplars ?? [], token("--text"))],
@@ -174,7 +174,7 @@ function seriesOptions(line: Line, column: (number | null)[], isStacked: boolean
     // Wider lines take several times longer to draw.
     width: count > MAX_WIDE_LINES ? 1 / devicePixelRatio : 1.5,
     dash: line.isDashed ? [5, 4] : undefined,
-    fill: isStacked ? `color-mix(in srgb, ${line.colour} 35%, transparent)` : undefined,
+    fill: isStacked && !line.isDashed ? `color-mix(in srgb, ${line.colour} 35%, transparent)` : undefined,
     points: { size: 4, fill: line.colour, filter: (_, __, isShown) => (isShown ? null : alone) },
   };
 }

@@ -10,6 +10,8 @@ export interface Line {
   values: (number | null)[];
   colour: string;
   isDashed: boolean;
+  /** Whether other lines are compared with this one, which is no part of their sum. */
+  isLimit?: boolean;
 }
 
 export interface Plot {
@@ -64,15 +66,18 @@ export function chosenLines(lines: Line[], chosen: ReadonlySet<string> | undefin
   return found.length > 0 ? found : lines;
 }
 
-/** Sums of each line and those before it, for a stacked chart. Gaps count as 0. */
+/** Sums of each line and those before it, for a stacked chart. Gaps count as 0. Dashed lines have their own stack, and limits are in none. */
 export function stack(lines: Line[]): (number | null)[][] {
-  const sums: number[] = new Array(lines[0]?.values.length ?? 0).fill(0);
-  return lines.map(({ values }) =>
-    values.map((value, index) => {
+  const solid: number[] = [];
+  const dashed: number[] = [];
+  return lines.map(({ values, isDashed, isLimit }) => {
+    if (isLimit) return values;
+    const sums = isDashed ? dashed : solid;
+    return values.map((value, index) => {
       sums[index] = (sums[index] ?? 0) + (value ?? 0);
       return value === null ? null : (sums[index] ?? null);
-    }),
-  );
+    });
+  });
 }
 
 /** The samples between two gaps, which a line alone would not show. */

@@ -3,7 +3,7 @@
 import { type Answer, ask, type Parameters } from "../api/client.ts";
 import type { Exemplar, ExemplarSeries, QueryResult, RangeSeries } from "../api/types.ts";
 import { type Buckets, toBuckets } from "../chart/buckets.ts";
-import { type Line, lastRange, type Plot, type Range, toPlot } from "../chart/plot.ts";
+import { colour, type Line, lastRange, type Plot, type Range, toPlot } from "../chart/plot.ts";
 import { threshold } from "../text/expression.ts";
 import { type PanelState, stepOf } from "./panel-state.ts";
 import { askTree } from "./tree.ts";
@@ -53,7 +53,7 @@ export async function askDrawing(subject: Subject, end: number, signal: AbortSig
   ]);
   const result = main.data.result as RangeSeries[];
   const { times, lines } = toPlot(result, range);
-  const plot = { times, lines: [...lines, ...bounds.map(asLimit), ...earlier] };
+  const plot = { times, lines: [...lines, ...bounds.map(asLimit), ...inColoursOf(lines, earlier)] };
   return { main, range, plot, buckets: isHeatMap ? toBuckets(result, range) : null, exemplars, errors };
 }
 
@@ -69,5 +69,11 @@ async function askExemplars(query: string, { start, end }: Range, signal: AbortS
 
 /** A limit that is a number has no labels, and gets a name. */
 function asLimit(line: Line): Line {
-  return line.name === "{}" ? { ...line, name: "limit", labels: { __name__: "limit" }, colour: "#888" } : line;
+  return { ...line, isLimit: true, ...(line.name === "{}" && { name: "limit", labels: { __name__: "limit" }, colour: "#888" }) };
+}
+
+/** Gives each earlier line the colour of the present line with its name, or else a colour that no present line has. */
+function inColoursOf(present: Line[], earlier: Line[]): Line[] {
+  const colours = new Map(present.map((line) => [line.name, line.colour]));
+  return earlier.map((line, index) => ({ ...line, colour: colours.get(line.name) ?? colour(present.length + index) }));
 }

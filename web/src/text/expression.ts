@@ -120,10 +120,11 @@ export function selectors(node: Node): (VectorSelector | MatrixSelector)[] {
 
 const COMPARISONS = ["==", "!=", ">", "<", ">=", "<="];
 
-/** The comparison that filters the result, as in most alerts: `rate(errors[5m]) > 3`. */
-export function threshold(node: Node): Binary | null {
+/** The sides of the comparison that filters the result, as in most alerts: `rate(errors[5m]) > 3`. `lhs` has the values, also in `3 < x`. */
+export function threshold(node: Node): Pick<Binary, "lhs" | "rhs"> | null {
   if (node.type === "parenExpr") return threshold(node.expr);
-  return node.type === "binaryExpr" && COMPARISONS.includes(node.op) && !node.bool ? node : null;
+  if (node.type !== "binaryExpr" || !COMPARISONS.includes(node.op) || node.bool) return null;
+  return isScalar(node.lhs) ? { lhs: node.rhs, rhs: node.lhs } : node;
 }
 
 /** How an operator matches series; `null` unless both of its sides are series. */

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { open, sees } from "./open.js";
 import { axisTexts, panel, paste, press, run, type } from "./panel.js";
@@ -107,6 +108,38 @@ test("a refresh keeps the graph and what is being typed", () =>
     }
     assert.equal(await page.locator(".cm-content").textContent(), "node_load1");
     assert.ok(await legend.evaluate((element) => element.isConnected));
+  }));
+
+test("a query that is slower than the refresh finishes", () =>
+  open(panel("graph", "up", "&refresh=1s"), async (page) => {
+    await page.route(/query_range/, async (route) => {
+      await sleep(1500);
+      await route.continue();
+    });
+    await run(page, constant("slow", 1));
+    assert.deepEqual(await drawnLines(page, "slow"), ['{line="slow"}']);
+    await page.waitForRequest(/query_range/);
+    await page.unrouteAll({ behavior: "wait" });
+  }));
+
+test("a stacked graph adds neither the limit nor the earlier lines to the present ones", () =>
+  open(panel("graph", `(${constant("a", 40)} or ${constant("b", 40)}) > 100`, "&g0.compare=1h&g0.threshold=1&g0.display_mode=stacked"), async (page) => {
+    await drawnLines(page, "limit");
+    await page.waitForFunction(() => document.querySelector("canvas")?.texts?.length);
+    assert.match(await axisTexts(page), / 80 100$/);
+  }));
+
+test("an earlier line has the colour of its series, also beside a series that is new", () =>
+  open(panel("graph", `${constant("a", 1)} and on() vector(time()) > ${Math.floor(Date.now() / 1000) - 3600} or ${constant("b", 2)}`, "&g0.compare=1d"), async (page) => {
+    assert.deepEqual(await drawnLines(page, '"a"'), ['{line="a"}', '{line="b"}', '{line="b"}']);
+    const [, present, earlier] = await page.locator(".legend i").evaluateAll((marks) => marks.map((mark) => mark.style.background));
+    assert.equal(earlier, present);
+  }));
+
+test("a number on the left of a comparison is the limit", () =>
+  open(panel("graph", `3 < ${constant("a", 1)}`, "&g0.threshold=1"), async (page) => {
+    await sees(page, "with the limit 3,");
+    assert.deepEqual(await drawnLines(page, "limit"), ['{line="a"}', "limit"]);
   }));
 
 test("a change of the settings keeps what is being typed", () =>
