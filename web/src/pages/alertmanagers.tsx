@@ -1,6 +1,6 @@
-/** The Alertmanagers that get alerts. */
+/** The Alertmanagers to which alerts are sent. The route does not tell whether they arrive. */
 
-import { Failure, State, Wrapped } from "../parts/basics.tsx";
+import { Failure, PageLink, State, Wrapped } from "../parts/basics.tsx";
 import { useAnswer } from "../state/answer.ts";
 
 interface Alertmanagers {
@@ -18,7 +18,7 @@ export default function AlertmanagersPage() {
       <ul class="list">
         {activeAlertmanagers.map(({ url }) => (
           <li key={url}>
-            <State kind="good">gets alerts</State>{" "}
+            <State kind="quiet">destination</State>{" "}
             <a href={new URL("../..", url).href} target="_blank" rel="noreferrer">
               <Wrapped text={url} />
             </a>
@@ -30,6 +30,11 @@ export default function AlertmanagersPage() {
           </li>
         ))}
       </ul>
+      {activeAlertmanagers.length > 0 && (
+        <p class="quiet">
+          This list does not show whether alerts arrive. The page <PageLink page="alerts">Alerts</PageLink> warns when a delivery fails.
+        </p>
+      )}
       {answer && activeAlertmanagers.length === 0 && <p class="quiet">There is no Alertmanager. The configuration names them in the section alerting.</p>}
     </>
   );

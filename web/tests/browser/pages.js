@@ -16,7 +16,7 @@ export const PAGES = {
   cardinality: "in the last three hours",
   queries: "Slowest",
   cluster: ", leader of meta",
-  "alertmanager-discovery": "gets alerts",
+  "alertmanager-discovery": "does not show whether alerts arrive",
   config: "scrape_configs",
   flags: "--config.file",
   status: /^Ringwood\d+\.\d+/,
