@@ -8,11 +8,11 @@ use axum::response::Response;
 use engine::{CostEstimate, Query, QueryRequest, Statistics};
 use series::QueryError;
 
-use super::request::{EXECUTION, instant_request, range_request, set_options, warn_of_statistics};
 use crate::answer::{Annotations, success_with};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::ApiError;
+use crate::evaluation::request::{EXECUTION, instant_request, range_request, set_options, warn_of_statistics};
 use crate::json::{Json, ToJson};
 use crate::params::{FormParams, Params, parse_bool};
 

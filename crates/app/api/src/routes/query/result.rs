@@ -6,8 +6,8 @@ use model::Timestamp;
 use series::Trace;
 
 use super::cost::Comparison;
-use super::statistics::{Shown, write_reads, write_statistics};
 use crate::answer::Pieces;
+use crate::evaluation::statistics::{Shown, write_reads, write_statistics};
 use crate::json::{Json, ToJson};
 
 /// The number of values written at a time.

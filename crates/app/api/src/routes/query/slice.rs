@@ -13,10 +13,10 @@ use http::header;
 use model::TenantId;
 use series::QueryError;
 
-use super::request::{MAX_STEPS, set_options};
 use crate::app::App;
 use crate::caller::Caller;
 use crate::error::ApiError;
+use crate::evaluation::request::{MAX_STEPS, set_options};
 use crate::params::{MAX_FORM_BYTES, Params};
 
 pub(super) const MEDIA_TYPE: &str = "application/x-protobuf";

@@ -20,12 +20,12 @@ use crate::backend::{AlertmanagerRequest as Request, Scope};
 use crate::caller::Caller;
 use crate::description::Parameter;
 use crate::error::ApiError;
+use crate::evaluation::labels_of_result;
 use crate::json::Raw;
 use crate::params::Params;
 use crate::restriction::rules::visible_groups;
 use crate::restriction::silences::{bound_matchers, is_own_alert, read_matchers};
 use crate::route::Route;
-use crate::routes::query::labels_of_result;
 
 const FIRING: &str = r#"ALERTS{alertstate="firing"}"#;
 

@@ -15,17 +15,17 @@ use crate::error::ApiError;
 use crate::params::{InvalidValue, Params, parse_bool, parse_duration, parse_integer};
 
 /// The maximum number of steps, which exceeds the width of any screen in pixels.
-pub(super) const MAX_STEPS: i128 = 11_000;
+pub(crate) const MAX_STEPS: i128 = 11_000;
 
 /// The phase in the error if a query times out before its evaluation, worded as in Prometheus.
-pub(super) const EXECUTION: &str = "query execution";
+pub(crate) const EXECUTION: &str = "query execution";
 
-pub(super) fn instant_request(app: &App, params: &Params) -> Result<QueryRequest, ApiError> {
+pub(crate) fn instant_request(app: &App, params: &Params) -> Result<QueryRequest, ApiError> {
     let at = params.optional_time("time")?.unwrap_or_else(|| app.now());
     Ok(QueryRequest::instant(params.first("query"), at.as_ms()))
 }
 
-pub(super) fn range_request(params: &Params) -> Result<QueryRequest, ApiError> {
+pub(crate) fn range_request(params: &Params) -> Result<QueryRequest, ApiError> {
     let start = params.time("start")?.as_ms();
     let end = params.time("end")?.as_ms();
     if end < start {
@@ -49,7 +49,7 @@ pub(super) fn range_request(params: &Params) -> Result<QueryRequest, ApiError> {
 }
 
 /// Sets the options from the parameters and headers, and returns the timeout.
-pub(super) fn set_options(
+pub(crate) fn set_options(
     app: &App,
     caller: &Caller,
     params: &Params,
@@ -86,7 +86,7 @@ pub(super) fn set_options(
     Ok(limit)
 }
 
-pub(super) fn warn_of_statistics(params: &Params, annotations: &mut Annotations) {
+pub(crate) fn warn_of_statistics(params: &Params, annotations: &mut Annotations) {
     let stats = params.first("stats");
     if !matches!(stats, "" | "true" | "all") {
         annotations.warn(format!(
