@@ -66,11 +66,11 @@ async fn rough_estimates_get_only_a_part_of_the_free_memory_at_once() {
 #[tokio::test]
 async fn histograms_that_could_overrun_the_heads_together_are_decoded() {
     let (budget, series) = budget(1000);
-    series.store(900, Ordering::Relaxed);
+    series.store(850, Ordering::Relaxed);
     let estimate = |count| budget.reserve_estimate(&[], Estimate { new_bytes: 0, rise_bytes: count * SERIES_BYTES });
     let first = estimate(150).unwrap();
     assert!(estimate(51).is_none() && estimate(50).is_some());
-    assert_eq!(needed_series(&budget, &[]), 900, "most histograms raise no charge");
+    assert_eq!(needed_series(&budget, &[]), 850, "most histograms raise no charge");
     drop(first);
     assert!(estimate(200).is_some());
 }
