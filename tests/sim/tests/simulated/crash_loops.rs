@@ -111,8 +111,10 @@ async fn a_job_that_has_used_up_its_share_just_before_a_crash_gets_no_further_se
 
 #[tokio::test(start_paused = true)]
 async fn the_copies_of_a_move_just_before_a_crash_loop_open_the_reserve_only_once() {
+    let without_move = PressedIngester::start().await.series_after_crash_loop().await;
     let ingester = PressedIngester::start().await;
     ingester.sender.move_a_target().await;
     let series = ingester.series_after_crash_loop().await;
-    assert!((CAPACITY..=CAPACITY * 11 / 10).contains(&series), "{series}");
+    // The copies must cost the senders no series.
+    assert!((without_move..=CAPACITY * 11 / 10).contains(&series), "{series}, and {without_move} without a move");
 }
