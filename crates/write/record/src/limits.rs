@@ -79,7 +79,8 @@ pub struct RecordLimits {
     pub wall_ms: i64,
     /// The new series for which the heads have no memory: each reason with the ascending positions of its series in the record.
     pub refusals: Vec<(Arc<str>, Vec<u32>)>,
-    /// The same for the stored series whose histograms would need more memory than the heads have. In a scrape, the positions are slots.
+    /// The stored series whose histograms would need more memory than the heads have: each reason with the ascending positions of its
+    /// series in the record. In a scrape, the positions are slots.
     pub histogram_refusals: Vec<(Arc<str>, Vec<u32>)>,
     /// When the leader has last got memory for new series after a refusal, in ms; 0: never, or long ago.
     pub room_since_ms: i64,

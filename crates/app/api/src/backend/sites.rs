@@ -37,7 +37,7 @@ pub struct SiteReports {
 /// A named ring that an operator has removed. Its samples are kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemovedRing {
-    /// Its tenant; `None` if it has not reported one.
+    /// The tenant of the ring; `None` if the ring has not reported one.
     pub tenant: Option<TenantId>,
     /// The labels that it has added to its series.
     pub labels: Labels,

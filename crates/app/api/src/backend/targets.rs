@@ -88,7 +88,7 @@ pub struct Targets {
     /// The number of dropped targets of each pool of the tenant. Scrapers of release 0.6.0 omit it unless dropped targets were
     /// requested.
     pub dropped_counts: BTreeMap<String, u64>,
-    /// The same numbers for each ring; empty in the reply of a scraper, whose caller knows the ring.
+    /// The number of dropped targets by ring and pool; empty in the reply of a scraper, whose caller knows the ring.
     pub dropped_counts_by_ring: BTreeMap<String, BTreeMap<String, u64>>,
     /// Why some targets of the tenant may be missing.
     pub warnings: Vec<String>,
