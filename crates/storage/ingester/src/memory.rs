@@ -7,6 +7,7 @@
 pub(crate) mod budget;
 pub(crate) mod diagnosis;
 pub(crate) mod file;
+mod neighbour;
 pub(crate) mod report;
 pub(crate) mod scopes;
 mod sketch;

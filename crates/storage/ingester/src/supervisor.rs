@@ -165,7 +165,7 @@ impl Supervisor {
         let tasks = replicas.tasks().child();
         let folder = self.store.folder.join(id.to_string());
         let machine = ShardMachine::new(limits_of(params));
-        replicas.budget().count(machine.charged_units());
+        replicas.budget().count(id, machine.charged_units());
         let initial_voters = self.initial_voters_if_empty(id).await?;
         let group = Group::open(id, machine, folder, replicas.group_env().clone()).await?;
         replicas.groups().insert(&group);

@@ -8,13 +8,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use capacity::{Fill, Growth, Line, SERIES_BYTES, Variety};
 use head::Estimate;
-use model::{NodeId, Timestamp};
+use model::{NodeId, ShardId, Timestamp};
 use parking_lot::Mutex;
 use prost::Message;
 use proto::pressure::HeadPressure;
 use stdx::{Clock, Instant, event};
 use tokio::sync::Notify;
 
+use super::neighbour::Neighbour;
 use super::scopes::{growth_from_proto, growth_to_proto};
 
 /// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
@@ -40,7 +41,7 @@ pub(crate) struct MemoryBudget {
 struct State {
     limit_bytes: u64,
     /// The units that each replica is charged. A counter ends when its replica is closed.
-    replicas: Vec<Weak<AtomicU64>>,
+    replicas: Vec<(ShardId, Weak<AtomicU64>)>,
     /// The last measurement of the heads, and their units at that time.
     measured_bytes: u64,
     measured_units: u64,
@@ -73,27 +74,6 @@ struct State {
 struct Admission {
     at: Instant,
     bytes: u64,
-}
-
-/// The last report of a neighbour.
-struct Neighbour {
-    fill: Fill,
-    growth: Growth,
-    /// What this node needed when the report arrived.
-    own_needed_bytes: u64,
-}
-
-impl Neighbour {
-    fn new(report: &HeadPressure, own_needed_bytes: u64) -> Self {
-        let fill = Fill { needed_bytes: report.needed_bytes, limit_bytes: report.limit_bytes };
-        Self { fill, growth: growth_from_proto(&report.growth), own_needed_bytes }
-    }
-
-    /// The neighbour is assumed to have gained or lost as much as this node since its report. A neighbour that is down will, too.
-    fn fill(&self, own_needed_bytes: u64) -> Fill {
-        let needed_bytes = self.fill.with(own_needed_bytes).needed_bytes.saturating_sub(self.own_needed_bytes);
-        Fill { needed_bytes, ..self.fill }
-    }
 }
 
 /// Something that a node needs for new series.
@@ -135,7 +115,8 @@ impl MemoryBudget {
     /// `former` is the state before the node was restarted, and is empty if that is not known.
     pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
         let (loading_bytes, growth) = (Some(former.needed_bytes), growth_from_proto(&former.growth));
-        let with_id = |it: &HeadPressure| (NodeId(it.node_id), Some(Neighbour::new(it, former.needed_bytes)));
+        let with_id =
+            |it: &HeadPressure| (NodeId(it.node_id), Some(Neighbour::new(it, former.needed_bytes, &BTreeMap::new())));
         let neighbours = former.neighbours.iter().map(with_id).collect();
         let state = State { limit_bytes, loading_bytes, growth, neighbours, ..State::default() };
         Self { state: Arc::new(Mutex::new(state)), grown: Arc::default(), clock }
@@ -146,10 +127,10 @@ impl MemoryBudget {
     }
 
     /// Counts the charged units of a replica for as long as their counter exists.
-    pub(crate) fn count(&self, units: &Arc<AtomicU64>) {
+    pub(crate) fn count(&self, shard: ShardId, units: &Arc<AtomicU64>) {
         let replicas = &mut self.state.lock().replicas;
-        replicas.retain(|replica| replica.strong_count() > 0);
-        replicas.push(Arc::downgrade(units));
+        replicas.retain(|(_, counter)| counter.strong_count() > 0);
+        replicas.push((shard, Arc::downgrade(units)));
     }
 
     /// Notes that all replicas have loaded their series since the start.
@@ -202,7 +183,7 @@ impl MemoryBudget {
     pub(crate) fn forget_freed(&self, variety: Variety) -> bool {
         let state = &mut *self.state.lock();
         // The estimates fall when this node loses a replica, although its neighbours have freed nothing.
-        let reported = state.neighbours.values().flatten().map(|neighbour| neighbour.fill);
+        let reported = state.neighbours.values().flatten().map(|neighbour| neighbour.reported_fill);
         let fill =
             state.fills().chain(reported).max_by_key(|fill| fill.in_reserve_bytes()).expect("this node has a fill");
         let of_neighbours = state.neighbours.values_mut().flatten().map(|neighbour| &mut neighbour.growth);
@@ -214,19 +195,13 @@ impl MemoryBudget {
 
     /// What this node keeps for a restart.
     pub(crate) fn to_save(&self) -> HeadPressure {
-        let own = self.pressure();
+        let state = self.state.lock();
+        let own = state.pressure();
         let to_proto = |(node, neighbour): (&NodeId, &Option<Neighbour>)| {
             let Fill { needed_bytes, limit_bytes } = neighbour.as_ref()?.fill(own.needed_bytes);
             Some(HeadPressure { node_id: node.0, needed_bytes, limit_bytes, ..HeadPressure::default() })
         };
-        HeadPressure { neighbours: self.state.lock().neighbours.iter().filter_map(to_proto).collect(), ..own }
-    }
-
-    /// What this node tells its neighbours.
-    fn pressure(&self) -> HeadPressure {
-        let state = self.state.lock();
-        let Fill { needed_bytes, limit_bytes } = state.promised_fill();
-        HeadPressure { needed_bytes, limit_bytes, growth: growth_to_proto(&state.growth), ..HeadPressure::default() }
+        HeadPressure { neighbours: state.neighbours.iter().filter_map(to_proto).collect(), ..own }
     }
 
     /// Waits until series are admitted into the reserve, or returns at once if some were since the last call. Only one task may wait.
@@ -348,8 +323,13 @@ impl MemoryBudget {
 impl consensus::Notes for MemoryBudget {
     fn own_note(&self) -> Bytes {
         // A node that has been down does not know yet what its shards have gained meanwhile. Its neighbours do.
-        let is_loading = self.state.lock().loading_bytes.is_some();
-        if is_loading { Bytes::new() } else { self.pressure().encode_to_vec().into() }
+        let state = self.state.lock();
+        if state.loading_bytes.is_some() {
+            return Bytes::new();
+        }
+        let pressure = state.pressure();
+        let unstored_bytes = pressure.needed_bytes.saturating_sub(state.own_fill().needed_bytes);
+        HeadPressure { unstored_bytes, charged_bytes: state.charged_bytes(), ..pressure }.encode_to_vec().into()
     }
 
     fn receive_note(&self, from: NodeId, note: Bytes) {
@@ -358,17 +338,28 @@ impl consensus::Notes for MemoryBudget {
             Err(error) => return tracing::warn!(node = %from, %error, "a node's report on its heads does not decode"),
         };
         let mut state = self.state.lock();
-        let own_needed_bytes = state.own_fill().needed_bytes;
-        if let Some(neighbour) = state.neighbours.get_mut(&from) {
-            *neighbour = Some(Neighbour::new(&report, own_needed_bytes));
-        }
+        let neighbour = Neighbour::new(&report, state.own_fill().needed_bytes, &state.charged_bytes());
+        state.neighbours.entry(from).and_modify(|known| *known = Some(neighbour));
     }
 }
 
 impl State {
+    fn units_by_shard(&self) -> impl Iterator<Item = (ShardId, u64)> {
+        self.replicas.iter().filter_map(|(shard, counter)| Some((*shard, counter.upgrade()?.load(Ordering::Relaxed))))
+    }
+
+    /// The charges of the stored series, by the number of their shard.
+    fn charged_bytes(&self) -> BTreeMap<u32, u64> {
+        self.units_by_shard().map(|(shard, units)| (shard.0, units * SERIES_BYTES)).collect()
+    }
+
+    fn pressure(&self) -> HeadPressure {
+        let Fill { needed_bytes, limit_bytes } = self.promised_fill();
+        HeadPressure { needed_bytes, limit_bytes, growth: growth_to_proto(&self.growth), ..HeadPressure::default() }
+    }
+
     fn own_fill(&self) -> Fill {
-        let counters = self.replicas.iter().filter_map(Weak::upgrade);
-        let units: u64 = counters.map(|counter| counter.load(Ordering::Relaxed)).sum();
+        let units: u64 = self.units_by_shard().map(|(_, units)| units).sum();
         // The last measurement is corrected for the series that have come or gone since.
         let measured_bytes = match units.checked_sub(self.measured_units) {
             Some(added) => self.measured_bytes + added * SERIES_BYTES,

@@ -10,7 +10,7 @@ const SCOPE: Scope = Scope { tenant: NameHash(1), site: None, job: Some(NameHash
 fn budget(limit_series: u64) -> (MemoryBudget, Arc<AtomicU64>) {
     let budget = MemoryBudget::new(limit_series * SERIES_BYTES, &HeadPressure::default(), Clock::system());
     let series = Arc::default();
-    budget.count(&series);
+    budget.count(ShardId(1), &series);
     budget.end_loading();
     (budget, series)
 }
@@ -107,6 +107,20 @@ async fn the_fullest_replica_decides_and_is_assumed_to_follow_this_node_between_
     assert_eq!(needed_series(&restarted, &[NEIGHBOUR]), 350, "the neighbour may be down");
     large.set_neighbours(BTreeSet::new(), 1);
     assert_eq!((needed_series(&large, &[NEIGHBOUR]), large.growths().own), (500, growth));
+}
+
+#[tokio::test]
+async fn series_that_a_neighbour_reports_before_this_node_stores_them_count_once() {
+    let ((follower, series), (leader, series_of_leader)) = (budget(1000), budget(1000));
+    let _unstored = reserve(&leader, 0..700);
+    series_of_leader.store(500, Ordering::Relaxed);
+    series.store(100, Ordering::Relaxed);
+    follower.set_neighbours([NEIGHBOUR].into(), 1);
+    follower.receive_note(NEIGHBOUR, leader.own_note());
+    for (stored, needed) in [(100, 700), (500, 700), (700, 700), (750, 750)] {
+        series.store(stored, Ordering::Relaxed);
+        assert_eq!(needed_series(&follower, &[NEIGHBOUR]), needed, "with {stored} series");
+    }
 }
 
 #[tokio::test(start_paused = true)]
