@@ -11,6 +11,7 @@ use super::ranked::{Ranked, sort_by_labels};
 use super::reading::Reading;
 use crate::encoding::error::SegmentError;
 use crate::encoding::granules::Granules;
+use crate::selector_cache::{Matched, Resolved};
 use crate::tenant::TenantHead;
 
 /// The selected series, sorted by labels. Their chunks are read lazily, so that a query that stops early costs no more than the
@@ -114,9 +115,10 @@ pub(crate) fn select_while(
     range: TimeRange,
     is_wanted: IsWanted<'_>,
 ) -> Option<Selection> {
-    let series = sort_by_labels(&head.store, &head.store.matching(matchers), is_wanted)?;
+    let matched = Matched { index: &head.store.index, matchers, needed: None, series: head.store.matching(matchers) };
+    let series = head.selectors.resolve(matched, |series| sort_by_labels(&head.store, series, is_wanted))?;
     Some(Selection {
-        series,
+        series: Arc::unwrap_or_clone(series),
         reading: Some(Reading::new(head.clone(), granules.clone(), range)),
         keys: KeyRange::default(),
     })
