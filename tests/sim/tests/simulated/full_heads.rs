@@ -1,6 +1,7 @@
 //! Heads admit series by the memory that these will take, and an early drop keeps their exemplars.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,9 +10,10 @@ use cluster_state::{ClusterParams, Deletion, LifecycleChange};
 use distributor::{Config, Distributor, PushedSeries};
 use futures::future::join_all;
 use model::{
-    Exemplar, Histogram, Labels, Matcher, RingName, STALE_NAN, Sample, Selector, Span, TenantId, TimeRange, Timestamp,
-    Value,
+    Exemplar, Histogram, Labels, Matcher, RingName, SLOT_COUNT, STALE_NAN, Sample, Selector, Span, TenantId, TimeRange,
+    Timestamp, Value,
 };
+use ring::SiteId;
 use series::{Budget, Consistency, ExemplarQuery, Samples};
 use sim::{Node, Outsider, World, virtual_clock};
 use stdx::{Clock, Rng, Tasks};
@@ -31,12 +33,18 @@ struct Bench {
 }
 
 impl Bench {
+    /// Starts a cluster in which a site with dozens of series gets all slots.
     async fn start() -> Self {
+        Self::start_with(|_| {}).await
+    }
+
+    async fn start_with(adjust: impl FnOnce(&mut World)) -> Self {
         let (clock, tasks) = (virtual_clock(1_790_000_000_000), Tasks::new());
         let params = ClusterParams { shards: 4, replication: 3, block_window_ms: 7_200_000 };
         let mut world = World::new(&["a", "b", "c"], params, clock.clone());
         world.memory_limit_bytes = LIMIT_BYTES;
         world.has_compaction = true;
+        adjust(&mut world);
         let nodes = world.start_all().await;
         let outsider = world.outsider();
         outsider.client.watch().wait_for(|state| state.shard_map.is_some()).await.unwrap();
@@ -85,6 +93,11 @@ impl Bench {
         found.iter().map(|series| series.labels.metric().to_owned()).collect()
     }
 
+    fn has_all_slots(&self, site: &str) -> bool {
+        let (state, site) = (self.outsider.client.state(), SiteId::of(TenantId::DEFAULT, site).unwrap());
+        state.shard_map.as_ref().is_some_and(|map| map.sites.slots_of(site).count() == SLOT_COUNT)
+    }
+
     /// Requests the deletion of a metric.
     async fn delete(&self, id: u64, metric: &str) {
         let selectors = vec![Selector([Matcher::equal("__name__", metric)].into())];
@@ -118,7 +131,8 @@ impl Bench {
 #[tokio::test(start_paused = true)]
 async fn sites_that_start_together_are_not_refused_while_there_is_room() {
     for (sites, series_of_each) in [(1, 8_000), (3, 2_500), (8, 1_000)] {
-        let bench = Bench::start().await;
+        // With the default size of a slot, these sites do not move. The copies of a move would take the room.
+        let bench = Bench::start_with(|world| world.sizing.series_per_slot = NonZeroU64::new(100_000)).await;
         let start = async |site: u32| {
             let mut reasons = BTreeSet::new();
             for first in (0..series_of_each).step_by(500) {
@@ -186,6 +200,10 @@ async fn stored_series_that_become_large_histograms_stop_growing_and_leave_the_r
 #[tokio::test(start_paused = true)]
 async fn an_early_drop_loses_only_the_exemplars_that_were_deleted() {
     let bench = Bench::start().await;
+    // Both sites get all slots while they are small. The copies of a later move would fill the heads.
+    assert_eq!(bench.push("eu", "up", 0..100, Value::Float(1.0)).await, BTreeSet::new());
+    let are_spread = async || ["eu", "old"].iter().all(|site| bench.has_all_slots(site));
+    bench.wait_until("the sites have all slots", are_spread).await;
     for metric in ["canceled", "deleted_after", "deleted_before", "kept"] {
         bench.push_exemplar(metric).await;
     }
