@@ -15,7 +15,6 @@ use model::Timestamp;
 
 use self::criteria::Dropping;
 use crate::encoding::granule::Granule;
-use crate::selector_cache::SelectorCache;
 use crate::store::members::NONE;
 use crate::store::places::Place;
 use crate::store::series_store::SeriesStore;
@@ -159,7 +158,6 @@ fn free_id(head: &mut TenantHead, series: u32) {
     head.store.places.set(series, Place::Free);
     head.store.charges.remove(series);
     head.quota.forget(series);
-    head.selectors = SelectorCache::default();
     head.store.free_series.push_back(series);
 }
 

@@ -29,7 +29,6 @@ mod election; // Which replica of an HA pair is stored.
 mod exemplars; // The newest exemplars.
 mod fences; // Which records belong to another shard.
 mod metadata; // The types and help texts of pushed metrics.
-mod selector_cache; // The sorted or grouped series of recent queries.
 
 // 4. A tenant, and the operations that need several of its jobs.
 mod dropping; // Removes shipped samples and empty series.

@@ -5,7 +5,6 @@ use crate::deltas::Deltas;
 use crate::election::Elections;
 use crate::election::state::Election;
 use crate::metadata::PushedFamilies;
-use crate::selector_cache::SelectorCache;
 use crate::store::memory::MemoryUse;
 use crate::store::series_store::SeriesStore;
 
@@ -17,7 +16,6 @@ pub(crate) struct TenantHead {
     pub(crate) elections: Elections,
     pub(crate) deltas: Deltas,
     pub(crate) pushed_families: PushedFamilies,
-    pub(crate) selectors: SelectorCache,
 }
 
 impl TenantHead {
@@ -26,7 +24,6 @@ impl TenantHead {
         self.store.add_memory(used);
         used.series += self.elections.values().map(Election::size_bytes).sum::<usize>();
         used.series += self.deltas.values().map(|deltas| deltas.size_bytes()).sum::<usize>();
-        used.selectors += self.selectors.size_bytes();
         used.layouts += self.pushed_families.size_bytes();
     }
 

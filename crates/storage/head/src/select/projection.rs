@@ -3,10 +3,10 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use foldhash::fast::RandomState;
-use index::{Index, PairId, RoaringBitmap};
+use index::{Index, PairId};
 use model::Labels;
 use series::{IDENTITY_LABEL, NeededLabels, Select, Series};
 use simd::xxhash::xxh3_128;
@@ -16,14 +16,7 @@ use super::count::hash_of_pair;
 use super::reading::Reading;
 use crate::encoding::error::SegmentError;
 use crate::encoding::granules::Granules;
-use crate::selector_cache::{Matched, Resolved};
 use crate::tenant::TenantHead;
-
-/// What the labels of a group take beside their names and values: for the whole set, and for each pair.
-const SET_BYTES: usize = 24;
-const PAIR_BYTES: usize = 2;
-/// What a list of repeated series takes.
-const REPEATED_BYTES: usize = 64;
 
 /// The series of a [projection](series::Hints::projection), in the order of their ids. Like those of a
 /// [`Selection`](crate::Selection), their chunks are read lazily.
@@ -33,18 +26,11 @@ pub struct Projection(Option<Remaining>);
 struct Remaining {
     head: Arc<TenantHead>,
     reading: Reading,
-    grouped: Arc<Grouped>,
-    /// The positions of the unread series.
-    unread: Range<usize>,
-    has_identity: bool,
-}
-
-/// Series, each with the group of its needed labels.
-struct Grouped {
-    series: Vec<Found>,
+    series: std::vec::IntoIter<Found>,
     groups: Groups,
     /// For the first of several series with the same labels, the others. Two targets may have such series.
     repeated: BTreeMap<u32, Vec<u32>>,
+    has_identity: bool,
 }
 
 struct Found {
@@ -60,14 +46,12 @@ struct Groups {
     /// The pairs of all groups, one group after another.
     pairs: Vec<PairId>,
     all: Vec<Group>,
-    /// The memory that the labels of all groups take once they are built.
-    label_bytes: usize,
 }
 
 struct Group {
     pairs: Range<usize>,
     /// Built for its first series with samples, and shared by the others.
-    labels: OnceLock<Labels>,
+    labels: Option<Labels>,
 }
 
 /// Finds the matching series, and groups them by their `needed` labels. Returns `None` if the query is cancelled.
@@ -78,22 +62,7 @@ pub(crate) fn project(
     needed: &NeededLabels,
     is_wanted: IsWanted<'_>,
 ) -> Option<Projection> {
-    let (matchers, index) = (&select.matchers, &head.store.index);
-    let matched = Matched { index, matchers, needed: Some(needed), series: head.store.matching(matchers) };
-    let grouped = head.selectors.resolve(matched, |series| group(head, series, needed, is_wanted))?;
-    let reading = Reading::new(head.clone(), granules.clone(), select.range);
-    let reading = if select.hints.newest_only { reading.newest_only() } else { reading };
-    let has_identity = matches!(needed, NeededLabels::WithIdentity(_));
-    let unread = 0..grouped.series.len();
-    Some(Projection(Some(Remaining { head: head.clone(), reading, grouped, unread, has_identity })))
-}
-
-fn group(
-    head: &TenantHead,
-    matching: &RoaringBitmap,
-    needed: &NeededLabels,
-    is_wanted: IsWanted<'_>,
-) -> Option<Grouped> {
+    let matching = head.store.matching(&select.matchers);
     let mut found = Vec::with_capacity(matching.len() as usize);
     let mut firsts: HashMap<u128, u32, RandomState> =
         HashMap::with_capacity_and_hasher(found.capacity(), RandomState::default());
@@ -110,20 +79,16 @@ fn group(
             Entry::Occupied(first) => repeated.entry(*first.get()).or_default().push(series),
             Entry::Vacant(first) => {
                 first.insert(series);
-                let group = *numbers.entry(needed).or_insert_with(|| groups.add(own.needed(), &head.store.index));
+                let group = *numbers.entry(needed).or_insert_with(|| groups.add(own.needed()));
                 found.push(Found { series, group, identity: all as u64 });
             }
         }
     }
-    Some(Grouped { series: found, groups, repeated })
-}
-
-impl Resolved for Grouped {
-    fn size_bytes(&self) -> usize {
-        let Groups { pairs, all, label_bytes } = &self.groups;
-        let group_bytes = pairs.capacity() * size_of::<PairId>() + all.capacity() * size_of::<Group>() + label_bytes;
-        self.series.capacity() * size_of::<Found>() + group_bytes + self.repeated.len() * REPEATED_BYTES
-    }
+    let reading = Reading::new(head.clone(), granules.clone(), select.range);
+    let reading = if select.hints.newest_only { reading.newest_only() } else { reading };
+    let has_identity = matches!(needed, NeededLabels::WithIdentity(_));
+    let series = found.into_iter();
+    Some(Projection(Some(Remaining { head: head.clone(), reading, series, groups, repeated, has_identity })))
 }
 
 /// The pairs of one series after another. Neighbors have most pairs in common, at the same positions, so only the others are
@@ -197,20 +162,17 @@ impl Hashes {
 
 impl Groups {
     /// Returns the number of the new group.
-    fn add(&mut self, pairs: impl Iterator<Item = PairId>, index: &Index) -> u32 {
+    fn add(&mut self, pairs: impl Iterator<Item = PairId>) -> u32 {
         let start = self.pairs.len();
         self.pairs.extend(pairs);
-        let texts = self.pairs[start..].iter().map(|id| index.pair(*id));
-        self.label_bytes +=
-            SET_BYTES + texts.map(|pair| PAIR_BYTES + pair.name.len() + pair.value.len()).sum::<usize>();
-        self.all.push(Group { pairs: start..self.pairs.len(), labels: OnceLock::new() });
+        self.all.push(Group { pairs: start..self.pairs.len(), labels: None });
         self.all.len() as u32 - 1
     }
 
     /// The labels of a group. `texts` is overwritten.
-    fn labels<'a>(&self, group: u32, index: &'a Index, texts: &mut Vec<(&'a str, &'a str)>) -> &Labels {
-        let Group { pairs, labels } = &self.all[group as usize];
-        labels.get_or_init(|| {
+    fn labels<'a>(&mut self, group: u32, index: &'a Index, texts: &mut Vec<(&'a str, &'a str)>) -> &Labels {
+        let Group { pairs, labels } = &mut self.all[group as usize];
+        labels.get_or_insert_with(|| {
             texts.clear();
             let pairs = self.pairs[pairs.clone()].iter().map(|id| index.pair(*id));
             texts.extend(pairs.map(|pair| (&*pair.name, &*pair.value)));
@@ -236,27 +198,26 @@ impl Projection {
 
     /// Whether no series are left.
     pub fn is_over(&self) -> bool {
-        self.0.as_ref().is_none_or(|remaining| remaining.unread.is_empty())
+        self.0.as_ref().is_none_or(|remaining| remaining.series.len() == 0)
     }
 }
 
 impl Remaining {
     fn next_batch(&mut self, count: usize) -> Result<Vec<Series>, SegmentError> {
-        let mut batch = Vec::with_capacity(count.min(self.unread.len()));
+        let mut batch = Vec::with_capacity(count.min(self.series.len()));
         let mut texts = Vec::new();
         while batch.len() < count
-            && let Some(position) = self.unread.next()
+            && let Some(Found { series, group, identity }) = self.series.next()
         {
-            let Found { series, group, identity } = self.grouped.series[position];
             let mut chunks = Vec::with_capacity(1);
             self.reading.read(series, &mut chunks)?;
-            for same in self.grouped.repeated.get(&series).into_iter().flatten() {
-                self.reading.read(*same, &mut chunks)?;
+            for same in self.repeated.remove(&series).unwrap_or_default() {
+                self.reading.read(same, &mut chunks)?;
             }
             if chunks.is_empty() {
                 continue;
             }
-            let shared = self.grouped.groups.labels(group, &self.head.store.index, &mut texts);
+            let shared = self.groups.labels(group, &self.head.store.index, &mut texts);
             let labels = if self.has_identity { with_identity(shared, identity) } else { shared.clone() };
             batch.push(Series { labels, chunks });
         }

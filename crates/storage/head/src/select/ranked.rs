@@ -2,14 +2,12 @@
 
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::Arc;
 
 use foldhash::fast::FixedState;
 use index::{Index, PairId, RoaringBitmap};
 use model::{Labels, PairDictionary};
 
 use super::cancel::{ITEMS_PER_CHECK, IsWanted, sort_while};
-use crate::selector_cache::Resolved;
 use crate::store::series_store::SeriesStore;
 
 /// Few series have more labels.
@@ -19,15 +17,13 @@ const USUAL_PAIRS: usize = 24;
 ///
 /// Each distinct label pair gets a rank, and series are compared as lists of ranks. That takes a fraction of the time of
 /// comparing labels, which would have to be built first.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(super) struct Ranked {
     /// The pairs by rank.
     pairs: PairDictionary,
     /// The ranks of the pairs of all series, one series after another. Those of a series ascend, and with them its names.
-    ranks: Arc<Vec<u32>>,
-    series: Arc<Vec<RankedSeries>>,
-    /// How many of the series have been taken.
-    taken: usize,
+    ranks: Vec<u32>,
+    series: std::vec::IntoIter<RankedSeries>,
 }
 
 /// A series, and the range of its ranks.
@@ -45,13 +41,11 @@ impl RankedSeries {
     }
 }
 
-impl Resolved for Ranked {
-    fn size_bytes(&self) -> usize {
-        self.pairs.size_bytes() + size_of_val(&self.ranks[..]) + size_of_val(&self.series[..])
-    }
-}
-
 impl Ranked {
+    pub(super) fn size_bytes(&self) -> usize {
+        self.pairs.size_bytes() + size_of_val(&self.ranks[..]) + size_of_val(self.series.as_slice())
+    }
+
     /// Sorts series. `pairs_of` adds the pairs of a series to a list. `None` if the result is not wanted any more.
     pub(super) fn new(
         series: impl Iterator<Item = u32>,
@@ -95,33 +89,30 @@ impl Ranked {
             let by_rest = || one.ranks_in(&ranks).cmp(other.ranks_in(&ranks)).then(one.series.cmp(&other.series));
             one.prefix.cmp(&other.prefix).then_with(by_rest)
         };
-        let series = Arc::new(sort_while(ranked, order, is_wanted)?);
-        ranks.shrink_to_fit();
-        Some(Self { pairs, ranks: Arc::new(ranks), series, taken: 0 })
+        let series = sort_while(ranked, order, is_wanted)?.into_iter();
+        Some(Self { pairs, ranks, series })
     }
 
     /// No series.
     pub(super) fn none() -> Self {
-        Self { pairs: PairDictionary::default(), ranks: Arc::default(), series: Arc::default(), taken: 0 }
+        Self { pairs: PairDictionary::default(), ranks: Vec::new(), series: Vec::new().into_iter() }
     }
 
     /// The next series, and its entry for [`Self::labels`].
     pub(super) fn next(&mut self) -> Option<(u32, RankedSeries)> {
-        let entry = self.series.get(self.taken)?.clone();
-        self.taken += 1;
-        Some((entry.series, entry))
+        self.series.next().map(|entry| (entry.series, entry))
     }
 
     /// How many series are left.
     pub(super) fn len(&self) -> usize {
-        self.series.len() - self.taken
+        self.series.len()
     }
 
     /// The next series, if it has the same labels.
     pub(super) fn next_if_same(&mut self, entry: &RankedSeries) -> Option<u32> {
-        let next = self.series.get(self.taken)?;
+        let next = self.series.as_slice().first()?;
         let same = entry.prefix == next.prefix && entry.ranks_in(&self.ranks) == next.ranks_in(&self.ranks);
-        if same { self.next().map(|(series, _)| series) } else { None }
+        if same { self.series.next().map(|entry| entry.series) } else { None }
     }
 
     /// The labels of a series.

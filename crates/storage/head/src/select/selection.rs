@@ -11,7 +11,6 @@ use super::ranked::{Ranked, sort_by_labels};
 use super::reading::Reading;
 use crate::encoding::error::SegmentError;
 use crate::encoding::granules::Granules;
-use crate::selector_cache::{Matched, Resolved};
 use crate::tenant::TenantHead;
 
 /// The selected series, sorted by labels. Their chunks are read lazily, so that a query that stops early costs no more than the
@@ -115,10 +114,9 @@ pub(crate) fn select_while(
     range: TimeRange,
     is_wanted: IsWanted<'_>,
 ) -> Option<Selection> {
-    let matched = Matched { index: &head.store.index, matchers, needed: None, series: head.store.matching(matchers) };
-    let series = head.selectors.resolve(matched, |series| sort_by_labels(&head.store, series, is_wanted))?;
+    let series = sort_by_labels(&head.store, &head.store.matching(matchers), is_wanted)?;
     Some(Selection {
-        series: Arc::unwrap_or_clone(series),
+        series,
         reading: Some(Reading::new(head.clone(), granules.clone(), range)),
         keys: KeyRange::default(),
     })

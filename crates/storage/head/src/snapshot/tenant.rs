@@ -111,7 +111,6 @@ pub(crate) fn from_proto(saved: head::Tenant, granules: &Numbered) -> Result<(Te
         pushed_families: PushedFamilies::from_proto(saved.pushed_families)?,
         quota: Quota::from_proto(saved.quota.unwrap_or_default())?,
         deltas: saved.deltas.into_iter().map(|it| (it.place, Arc::new(CountedDeltas::from_proto(it)))).collect(),
-        ..TenantHead::default()
     };
     let index = &mut tenant.store.index;
     let pairs = saved.pairs.as_chunks().0.iter().map(|[name, value]| index.intern(name, value)).collect();

@@ -11,8 +11,6 @@ pub struct MemoryUse {
     pub(crate) series: usize,
     /// The layouts of targets with their reference rows, and pushed metadata.
     pub(crate) layouts: usize,
-    /// The sorted or grouped series of recent queries.
-    pub(crate) selectors: usize,
     /// Samples that are in no frame yet.
     pub(crate) open_samples: usize,
     /// Frames that are in no granule yet.
@@ -27,13 +25,12 @@ pub struct MemoryUse {
 
 impl MemoryUse {
     /// The name and the size of each structure.
-    pub fn by_structure(&self) -> [(&'static str, usize); 10] {
+    pub fn by_structure(&self) -> [(&'static str, usize); 9] {
         [
             ("label_texts", self.label_texts),
             ("postings", self.postings),
             ("series", self.series),
             ("layouts", self.layouts),
-            ("selectors", self.selectors),
             ("open_samples", self.open_samples),
             ("frames", self.frames),
             ("unsaved_granules", self.unsaved_granules),

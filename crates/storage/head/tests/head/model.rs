@@ -88,20 +88,6 @@ fn cuts_have_each_sample_once() {
     assert!(world.cut_samples(1).is_empty());
 }
 
-#[test]
-fn a_series_with_the_id_of_a_removed_one_is_read_with_its_own_labels() {
-    let mut world = World::new(LIMITS);
-    world.push(1, 10, 1.0);
-    world.push(2, 10, 2.0);
-    world.push(2, 150, 2.0);
-    world.check();
-    world.cut(1, 100);
-    world.shipped(1, 77, 100);
-    assert_eq!(world.head.series_count(), 1);
-    world.push(3, 160, 3.0);
-    world.check();
-}
-
 fn value() -> impl Strategy<Value = f64> {
     prop_oneof![
         Just(0.0),
@@ -138,7 +124,6 @@ fn action() -> impl Strategy<Value = Action> {
         1 => Just(Action::Cut),
         1 => Just(Action::Ship),
         1 => Just(Action::Reload),
-        1 => Just(Action::Read),
     ]
 }
 

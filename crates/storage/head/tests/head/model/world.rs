@@ -39,29 +39,13 @@ impl Page {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Action {
-    Scrape {
-        target: u8,
-        ahead: i64,
-        page: Page,
-    },
-    Late {
-        target: u8,
-        behind: i64,
-        page: Page,
-    },
-    End {
-        target: u8,
-    },
-    Push {
-        series: u8,
-        ahead: i64,
-        value: f64,
-    },
+    Scrape { target: u8, ahead: i64, page: Page },
+    Late { target: u8, behind: i64, page: Page },
+    End { target: u8 },
+    Push { series: u8, ahead: i64, value: f64 },
     Cut,
     Ship,
     Reload,
-    /// Queries the head, which fills its cache of selectors.
-    Read,
 }
 
 #[derive(Default)]
@@ -181,7 +165,6 @@ impl World {
             }
             Action::Ship => {}
             Action::Reload => self.reload(),
-            Action::Read => self.check(),
         }
     }
 
