@@ -77,7 +77,7 @@ async function silenceInForm(page: Page, comment: string, matchers: Matcher[]): 
   const { length } = (await (await previewed).json()).data;
   await sees(page, length ? `Mutes ${length} alert` : "No alert that fires now has these labels.");
   await createButton(page).click();
-  await page.getByRole("table", { name: "Silences" }).getByText(comment).waitFor();
+  await page.getByRole("table", { name: "Silences" }).getByText(comment, { exact: true }).waitFor();
   assert.equal(length, (await countsOfAlertmanager())[comment], `the preview of ${JSON.stringify(matchers)}`);
 }
 
