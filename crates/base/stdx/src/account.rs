@@ -189,9 +189,10 @@ mod tests {
     use super::*;
     use crate::{CpuPool, Driven};
 
-    fn compute(time: Duration) {
-        let until = thread::cpu_time() + time;
-        while thread::cpu_time() < until {}
+    /// Returns the CPU time that it has taken. That can be far more than `time`: the clock of a virtual machine advances in leaps.
+    fn compute(time: Duration) -> Duration {
+        let before = thread::cpu_time();
+        std::iter::repeat_with(|| thread::cpu_time().saturating_sub(before)).find(|taken| *taken >= time).unwrap()
     }
 
     fn is_in_background() -> bool {
@@ -204,15 +205,16 @@ mod tests {
         let pool = CpuPool::new(1);
         let piece = Duration::from_millis(20);
         let work = async {
-            compute(piece);
-            pool.run(move || compute(piece)).await;
-            pool.run_unless(true, move || compute(piece)).await;
-            Driven::new(async move { compute(piece) }).await;
-            account.measure(|| compute(piece));
+            let taken = compute(piece)
+                + pool.run(move || compute(piece)).await
+                + pool.run_unless(true, move || compute(piece)).await
+                + Driven::new(async move { compute(piece) }).await
+                + account.measure(|| compute(piece));
             tokio::time::sleep(piece * 5).await;
+            taken
         };
-        account.clone().run(work).await;
-        assert!((piece * 5..piece * 6).contains(&account.cpu_time()), "{:?}", account.cpu_time());
+        let taken = account.clone().run(work).await;
+        assert!((taken..taken + piece).contains(&account.cpu_time()), "{:?} for {taken:?}", account.cpu_time());
     }
 
     #[tokio::test]
