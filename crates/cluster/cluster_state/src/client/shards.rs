@@ -15,7 +15,7 @@ impl Client {
     /// once. `limit` is the timeout of each attempt. The request must be idempotent.
     ///
     /// # Errors
-    /// If the request is rejected, or the error of the last attempt.
+    /// If the request is rejected, or if no replica answers it. The answer of a follower does not hide why the leader has failed.
     pub async fn ask_shard<T, F>(
         &self,
         shard: ShardId,
@@ -28,7 +28,7 @@ impl Client {
         let hint = self.leader_hint(shard);
         let map = self.state().shard_map.clone();
         let replicas: Vec<NodeId> = map.iter().flat_map(|map| map.replicas(shard)).copied().collect();
-        let mut failed = RpcError::new(ErrorKind::Unavailable, format!("no replica of shard {shard} is known"));
+        let mut failed = None;
         let nodes: Vec<NodeId> =
             hint.into_iter().chain(replicas.into_iter().filter(|node| Some(*node) != hint)).collect();
         for node in nodes {
@@ -41,10 +41,12 @@ impl Client {
                     return Ok(reply);
                 }
                 Err(error) if error.kind == ErrorKind::Rejected => return Err(error),
-                Err(error) => failed = error,
+                Err(RpcError { kind: ErrorKind::NotLeader(_), .. }) if failed.is_some() => {}
+                Err(error) => failed = Some(error),
             }
         }
-        Err(failed)
+        let unknown = || RpcError::new(ErrorKind::Unavailable, format!("no replica of shard {shard} is known"));
+        Err(failed.unwrap_or_else(unknown))
     }
 
     /// Like [`Self::ask_shard`], for the limits of tenants.
