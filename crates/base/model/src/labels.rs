@@ -41,11 +41,12 @@ impl Labels {
 
     /// A set of these pairs, in any order. A pair with an empty value is left out; of equal names the last one wins.
     pub fn from_pairs<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let mut pairs: Vec<_> = pairs.into_iter().collect();
-        pairs.sort_by(|a, b| a.0.cmp(b.0));
-        let mut text = String::new();
-        for (at, (name, value)) in pairs.iter().enumerate() {
-            let overridden = pairs.get(at + 1).is_some_and(|next| next.0 == *name);
+        let mut sorted = Vec::with_capacity(USUAL_LABELS);
+        sorted.extend(pairs);
+        sorted.sort_by(|a, b| a.0.cmp(b.0));
+        let mut text = String::with_capacity(USUAL_BYTES);
+        for (at, (name, value)) in sorted.iter().enumerate() {
+            let overridden = sorted.get(at + 1).is_some_and(|next| next.0 == *name);
             if !overridden && !value.is_empty() {
                 push_pair(&mut text, name, value);
             }
@@ -432,6 +433,8 @@ fn push_pair(text: &mut String, name: &str, value: &str) {
 
 /// The initial capacity in bytes; sufficient for most sets.
 const USUAL_BYTES: usize = 256;
+/// The initial capacity in labels; sufficient for most sets.
+const USUAL_LABELS: usize = 16;
 
 /// Bits of a length that one character carries. With the bit that says "more follows", its code is below the surrogates.
 const LENGTH_BITS: u32 = 14;

@@ -45,9 +45,11 @@ pub fn part_of(labels: &Labels, parts: u32) -> u32 {
     }
     let name = labels.metric();
     let family = ["_bucket", "_count", "_sum"].iter().find_map(|suffix| name.strip_suffix(suffix)).unwrap_or(name);
-    let pairs = labels.iter().filter(|(name, _)| *name != BUCKET_LABEL);
-    let pairs = pairs.map(|(name, value)| if name == METRIC_NAME { (name, family) } else { (name, value) });
-    Labels::from_pairs(pairs).series_hash().0 as u32 & (parts - 1)
+    let mut of_family = labels.without(&[BUCKET_LABEL]);
+    if family != name {
+        of_family = Labels::from_pairs(of_family.iter().chain([(METRIC_NAME, family)]));
+    }
+    of_family.series_hash().0 as u32 & (parts - 1)
 }
 
 fn slot_of_key(key: u64) -> Slot {

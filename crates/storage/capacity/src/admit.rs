@@ -37,7 +37,7 @@ pub enum SeriesKind {
 }
 
 /// A series that asks for memory.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wanted {
     /// The narrowest scope of the series.
     pub leaf: Scope,
@@ -58,30 +58,35 @@ pub struct Decision {
 
 /// Decides which series get memory. Report series come first, and then the jobs and the metrics that want the least.
 pub fn admit(heads: Heads<'_>, wanted: &[Wanted]) -> Decision {
-    let by_leaf: Growth = wanted.iter().map(|series| (series.leaf, series.charge.bytes())).collect();
+    let mut verdicts = vec![Ok(()); wanted.len()];
+    // An explosion has millions of equal series in a row. Once one is refused, so are the rest of its run.
+    let mut later_verdicts = &mut verdicts[..];
+    let with_verdicts = |run: &[Wanted]| Some((run[0], later_verdicts.split_off_mut(..run.len())?));
+    let mut runs = Vec::from_iter(wanted.chunk_by(Wanted::eq).map_while(with_verdicts));
+    let by_leaf: Growth = runs.iter().map(|(it, run)| (it.leaf, it.charge.bytes() * run.len() as u64)).collect();
     let by_job = by_leaf.sums_by(Kind::JOB_AT_SITE);
-    let mut order = Vec::from_iter(0..wanted.len());
-    order.sort_by_cached_key(|at| {
-        let Wanted { leaf, kind, .. } = wanted[*at];
-        (kind != SeriesKind::Report, leaf.widened_to(Kind::JOB_AT_SITE).map(|job| by_job.of(job)), by_leaf.of(leaf))
+    runs.sort_by_cached_key(|(Wanted { leaf, kind, .. }, _)| {
+        (*kind != SeriesKind::Report, leaf.widened_to(Kind::JOB_AT_SITE).map(|job| by_job.of(job)), by_leaf.of(*leaf))
     });
-    let growth = counted_growth(heads);
-    let mut shares = Shares::new(heads.fill.reserve_bytes(), &growth, heads.others_growth.total_bytes(), heads.variety);
-    let mut fill = heads.fill;
-    let mut decision = Decision { verdicts: vec![Ok(()); wanted.len()], growth: Growth::default() };
-    for at in order {
-        let (Wanted { leaf, kind, .. }, bytes) = (wanted[at], wanted[at].charge.bytes());
+    let counted = counted_growth(heads);
+    let mut shares =
+        Shares::new(heads.fill.reserve_bytes(), &counted, heads.others_growth.total_bytes(), heads.variety);
+    let (mut fill, mut growth) = (heads.fill, Growth::default());
+    for (Wanted { leaf, kind, charge }, run) in runs {
         let line = if kind == SeriesKind::Growing { Line::Overrun } else { Line::Reserve };
-        let share_bytes = bytes.saturating_sub(fill.free_bytes(line));
-        if share_bytes > 0 {
-            decision.verdicts[at] = shares.take(leaf, share_bytes);
-        }
-        if decision.verdicts[at].is_ok() {
-            fill = fill.with(bytes);
-            decision.growth.add(leaf, share_bytes);
+        for at in 0..run.len() {
+            let share_bytes = charge.bytes().saturating_sub(fill.free_bytes(line));
+            if share_bytes > 0
+                && let Err(refusal) = shares.take(leaf, share_bytes)
+            {
+                run[at..].fill(Err(refusal));
+                break;
+            }
+            fill = fill.with(charge.bytes());
+            growth.add(leaf, share_bytes);
         }
     }
-    decision
+    Decision { verdicts, growth }
 }
 
 /// The growth of all leaders, without the series that only replace ended ones: an early drop will soon free their memory.

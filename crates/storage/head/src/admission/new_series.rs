@@ -84,15 +84,18 @@ fn largest_sample(series: PushedRef<'_>, start_use: StartUse) -> SampleShape {
 }
 
 /// The names and label pairs that the new series of one record would add to an index.
+#[derive(Default)]
 struct IndexGrowth<'a> {
     index: Option<&'a Index>,
     names: HashSet<&'a str, RandomState>,
     pairs: HashSet<(&'a str, &'a str), RandomState>,
+    /// The pair that was last seen at each position of a series. Neighbours in a record differ in few pairs.
+    last_pairs: Vec<(&'a str, &'a str)>,
 }
 
 impl<'a> IndexGrowth<'a> {
     fn new(store: Option<&'a SeriesStore>) -> Self {
-        Self { index: store.map(|store| &store.index), names: HashSet::default(), pairs: HashSet::default() }
+        Self { index: store.map(|store| &store.index), ..Self::default() }
     }
 
     /// Adds the next series of the record, and returns its shape.
@@ -100,7 +103,11 @@ impl<'a> IndexGrowth<'a> {
         let (mut label_count, mut index_bytes) = (0, 0);
         for (name, value) in series.common.into_iter().flat_map(Labels::iter).chain(series.own.iter()) {
             label_count += 1;
-            if self.index.is_some_and(|index| index.find(name, value).is_some()) || !self.pairs.insert((name, value)) {
+            self.last_pairs.resize(self.last_pairs.len().max(label_count), ("", ""));
+            if std::mem::replace(&mut self.last_pairs[label_count - 1], (name, value)) == (name, value)
+                || self.index.is_some_and(|index| index.find(name, value).is_some())
+                || !self.pairs.insert((name, value))
+            {
                 continue;
             }
             index_bytes += Index::pair_bytes(value);

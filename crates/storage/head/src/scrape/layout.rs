@@ -4,6 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use foldhash::fast::RandomState;
 use model::Labels;
 use record::{LayoutChange, LayoutDefinition, Outcome, RecordResult};
 
@@ -127,7 +128,7 @@ impl Scrape<'_, '_, '_> {
         definition: &LayoutDefinition,
         answer: &mut RecordResult,
     ) -> Result<(Vec<u32>, bool), RecordResult> {
-        let distinct: HashSet<&Labels> = definition.series.iter().collect();
+        let distinct: HashSet<&Labels, RandomState> = definition.series.iter().collect();
         if distinct.len() != definition.series.len() {
             return Err(RecordResult::malformed("a layout has a duplicate series"));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use foldhash::fast::FixedState;
+use foldhash::fast::{FixedState, RandomState};
 use index::{Index, PairId};
 use model::Labels;
 use proto::head;
@@ -117,12 +117,24 @@ impl Members {
 
     /// The member for each series of a definition, if there is one.
     pub(crate) fn find_defined(&self, definition: &LayoutDefinition, index: &Index) -> Vec<Option<u32>> {
-        let find = |labels: &Labels| -> Option<Vec<PairId>> {
-            labels.iter().map(|(name, value)| index.find(name, value)).collect()
+        // A page that has exploded has far more series than its target has members. Only the pairs of members can match, and a
+        // table of those fits into the processor's cache, unlike the index.
+        let of_members = (definition.series.len() > 2 * self.len()).then(|| self.pairs_by_text(index));
+        let find_pair = |(name, value)| match &of_members {
+            Some(pairs) => pairs.get(&(name, value)).copied(),
+            None => index.find(name, value),
         };
+        let find = |labels| -> Option<Vec<PairId>> { Labels::iter(labels).map(find_pair).collect() };
         let common = find(&definition.common);
-        let pairs = |labels: &Labels| Some(common.as_ref()?.iter().copied().chain(find(labels)?).collect());
+        let pairs = |labels| Some(common.as_ref()?.iter().copied().chain(find(labels)?).collect());
         self.find_all(definition.series.iter().map(pairs).collect())
+    }
+
+    /// The label pairs of all members that are not removed.
+    fn pairs_by_text<'a>(&self, index: &'a Index) -> HashMap<(&'a str, &'a str), PairId, RandomState> {
+        let members = (0..self.len() as u32).filter(|member| self.series[*member as usize] != NONE);
+        let with_text = |id: PairId| ((&*index.pair(id).name, &*index.pair(id).value), id);
+        members.flat_map(|member| self.pairs(member)).map(with_text).collect()
     }
 
     /// Makes room for more members with this many pairs of their own. Doubling would leave a third of the memory unused.

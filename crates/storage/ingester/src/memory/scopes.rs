@@ -53,18 +53,20 @@ impl Leaves<'_> {
             return series.map(|_| NEW_TENANTS).collect();
         }
         let mut stand_ins = HashMap::<u64, Option<NameHash>>::new();
-        let leaf_of = |labels: &Labels| {
-            let [site, job, metric] = self.scope_labels().map(|label| labels.value(label));
-            let named = leaf(self.tenant, site, job, metric);
-            let [site, job, metric] = self.scope_labels().map(|label| {
-                let (value, key) = (labels.value(label), self.key(label, labels.value(label)));
+        let mut leaf_of = |values: [&str; 3]| {
+            let named = leaf(self.tenant, values[0], values[1], values[2]);
+            let [site, job, metric] = std::array::from_fn(|at| {
+                let (label, value) = (self.scope_labels()[at], values[at]);
+                let key = self.key(label, value);
                 let find =
                     || if new_names.0.contains(&key) { Some(NameHash::NEW) } else { self.stand_in(label, value) };
                 *stand_ins.entry(key).or_insert_with(find)
             });
             Scope { site: site.or(named.site), job: job.or(named.job), metric: metric.or(named.metric), ..named }
         };
-        series.map(leaf_of).collect()
+        // The series of a metric usually follow each other.
+        let values = Vec::from_iter(series.map(|labels| self.scope_labels().map(|label| labels.value(label))));
+        values.chunk_by(PartialEq::eq).flat_map(|run| std::iter::repeat_n(leaf_of(run[0]), run.len())).collect()
     }
 
     /// The name that stands for a site, a job or a metric; `None` if the value has a scope of its own.
