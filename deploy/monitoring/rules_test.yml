@@ -1005,6 +1005,8 @@ tests:
       - {series: 'ringwood_api_queries_too_large_total{job="ringwood", limit="query.max-samples"}', values: '0+9x40'}
       - {series: 'ringwood_api_queries_over_cost_limit_total{job="ringwood", limit="max_series"}', values: '0x25 1x15'}
       - {series: 'ringwood_log_lasting_warnings{job="ringwood", instance="a"}', values: '1x40'}
+      - {series: 'ringwood_scraper_scrapes_with_unapplied_entries_total{job="ringwood", instance="a"}', values: '0+2x40'}
+      - {series: 'ringwood_scraper_scrapes_with_unapplied_entries_total{job="ringwood", instance="b"}', values: '7x40'}
     alert_rule_test:
       - eval_time: 35m
         alertname: RingwoodClusterReplaced
@@ -1046,6 +1048,14 @@ tests:
               summary: "Rules of tenant pay are left out or out of date because of a mistake."
               runbook: docs/runbooks/RingwoodRulesInvalid.md
               runbook_url: /docs/runbooks/RingwoodRulesInvalid.md
+      - eval_time: 35m
+        alertname: RingwoodEntryNotApplied
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ringwood, instance: a}
+            exp_annotations:
+              summary: "a stores series that an entry of drop_series should drop or sum."
+              runbook: docs/runbooks/RingwoodEntryNotApplied.md
+              runbook_url: /docs/runbooks/RingwoodEntryNotApplied.md
       - eval_time: 35m
         alertname: RingwoodSitesCollide
         exp_alerts:

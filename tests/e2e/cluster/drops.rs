@@ -57,7 +57,11 @@ fn an_entry_stops_scraped_series_and_is_named_where_they_are_missed() {
     assert_eq!(entries(folder, port), json!([]));
     let added = order(folder, port, &[&add[..], &["--yes"]].concat());
     assert_eq!(added["seriesBySite"], json!({"eu": 30}));
-    assert_eq!(added["rules"], json!([{"group": "a", "name": "Busy", "usesRemovedLabel": false}]), "{added}");
+    assert_eq!(
+        added["rules"],
+        json!([{"group": "a", "name": "Busy", "usesRemovedLabel": false, "hazard": null}]),
+        "{added}"
+    );
     let id = added["id"].as_str().unwrap();
 
     wait_for(port, "absent(page_total) and on () up == 1 and on () count(count_over_time(page_total[1h])) == 30");
@@ -86,17 +90,80 @@ fn a_summed_counter_keeps_its_rate_through_a_restart() {
     let folder = folder.path();
     let (process, port) = start(folder, &pages, "");
     wait_for(port, "count(page_total) == 30");
-    let added = order(folder, port, &["drop", "add", "page_total", "--without=n", "--yes"]);
+    let mut add = vec!["drop", "add", "page_total", "--without=n", "--yes"];
+    for (reason, remedy) in [("page_total has no type", "--operation=page_total=counter"), ("Busy", "--change-rules")] {
+        let (is_good, refusal) = ctl(folder, port, &add);
+        assert!(!is_good && refusal["error"].as_str().unwrap().contains(reason), "{refusal}");
+        add.push(remedy);
+    }
+    let added = order(folder, port, &add);
     assert_eq!((&added["remainingSeries"], &added["rules"][0]["usesRemovedLabel"]), (&json!(1), &json!(true)));
     // Each input rises by one with each scrape.
-    let rises_evenly = r#"idelta(page_total{n=""}[3s]) == 30 and page_total > 90 and on () count(page_total) == 1"#;
+    let rises_evenly =
+        r#"idelta(page_total{n="<sum>"}[3s]) == 30 and page_total > 90 and on () count(page_total) == 1"#;
     wait_for(port, rises_evenly);
 
     drop(process);
     let (_process, port) = Running::single(folder, &FLAGS);
-    let before = query(port, r#"max_over_time(page_total{n=""}[1h])"#)["data"]["result"][0]["value"][1].clone();
+    let before = query(port, r#"max_over_time(page_total{n="<sum>"}[1h])"#)["data"]["result"][0]["value"][1].clone();
     wait_for(port, &format!("{rises_evenly} and on () page_total > {} + 60", before.as_str().unwrap()));
-    wait_for(port, r#"resets(page_total{n=""}[1h]) == 0"#);
+    wait_for(port, r#"resets(page_total{n="<sum>"}[1h]) == 0"#);
+}
+
+/// Starts a process that scrapes three pods with four series each.
+fn start_with_pods(folder: &Path, pages: &Pages, tenants: &str) -> (Running, u16) {
+    let pod = |number: u32| {
+        let name = format!("pod-{number}");
+        let labels = json!({"pod": name, "instance": name, "__metrics_path__": format!("/{number}")});
+        json!({"targets": [format!("127.0.0.1:{}", pages.port)], "labels": labels})
+    };
+    let jobs = json!([{"job_name": "app", "static_configs": [pod(0), pod(1), pod(2)]}]);
+    let config = json!({"global": {"scrape_interval": "1s"}, "scrape_configs": jobs});
+    fs::write(folder.join("prometheus.yml"), config.to_string()).unwrap();
+    fs::write(folder.join("tenants.yml"), tenants).unwrap();
+    Running::single(folder, &FLAGS)
+}
+
+fn wait_for_problem(port: u16, text: &str) {
+    wait_until(&format!("the doctor says {text:?}"), TIMEOUT, || {
+        get_json(port, "/api/v1/status/cluster")?["data"]["problems"].to_string().contains(text).then_some(())
+    });
+}
+
+#[test]
+fn an_entry_sums_over_pods_once_it_has_the_operation_that_the_doctor_asks_for() {
+    let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(3, 4));
+    let folder = folder.path();
+    let settings = "defaults: {drop_series: [{selector: page_total, without: [pod, instance]}]}";
+    let (_process, port) = start_with_pods(folder, &pages, settings);
+    wait_for_problem(port, "needs an operation for page_total, which has no type");
+    wait_for(port, "count(page_total) == 12");
+    let judged = get_json(port, "/api/v1/status/sums?metric=page_total&without=pod").unwrap();
+    assert_eq!(
+        judged["data"],
+        json!([{"metric": "page_total", "operation": null, "doubt": "has no type", "unsafeRules": []}])
+    );
+
+    let add = ["drop", "add", "page_total", "--without=pod,instance", "--operation=page_total=counter", "--yes"];
+    assert_eq!(order(folder, port, &add)["remainingSeries"], 4);
+    // Each input rises by one with each scrape.
+    wait_for(
+        port,
+        r#"count(idelta(page_total{pod="<sum>"}[3s]) == 3) == 4 and count(page_total) == 4 and count(up) == 3"#,
+    );
+    let note = query(port, "sum by (pod) (page_total)")["infos"][0].clone();
+    assert!(note.as_str().unwrap().contains("groups by a label that is summed away"), "{note}");
+    assert_eq!(query(port, "sum by (pod) (up)")["infos"], Value::Null);
+}
+
+#[test]
+fn the_doctor_names_a_setting_that_merges_the_series_of_pods() {
+    let (folder, pages) = (tempfile::tempdir().unwrap(), Pages::start(3, 4));
+    let (_process, port) = start_with_pods(folder.path(), &pages, "defaults: {drop_labels: [pod, instance]}");
+    wait_for_problem(
+        port,
+        "replace the tenant's drop_labels by `ringwood ctl drop add page_total --without=instance,pod`",
+    );
 }
 
 #[test]

@@ -37,6 +37,7 @@ const SUBJECTS: [(&str, &[Declare]); 9] = [
             status::stored::routes,
             status::sites::routes,
             status::drops::routes,
+            status::sums::routes,
             admin::snapshot::routes,
             status::features::routes,
             status::openapi::routes,

@@ -36,6 +36,8 @@ pub const PUSHING_SITES: u32 = 8;
 pub const DEFAULT_SIZE_LIMIT: u32 = 10;
 /// From this level on, a shard that has dropped samples early removes the exemplars of deletions.
 pub const DELETED_EXEMPLARS: u32 = 10;
+/// Scrapers sum over targets, and apply the operations that an entry of `drop_series` chooses.
+pub const SUM_OPERATIONS: u32 = 10;
 
 /// The level of binaries and states that have no levels and report 0.
 const FIRST: u32 = 1;

@@ -25,7 +25,7 @@ pub use catalog::Catalog;
 pub use client::{Client, ClientConfig, KnownStatus, Refused, Relay, Relayed, status_without_leader};
 pub use feature::{
     DEFAULT_SIZE_LIMIT, DELETED_EXEMPLARS, FEATURE_LEVEL, JOIN_TOKENS, LIFECYCLE, OLDEST_LIVE_LEVEL, PROTECTED_HISTORY,
-    PUSHING_SITES, RESHARDING, RUNS, SHARED_STATE, SITES, check_level, how_to_raise, level_of,
+    PUSHING_SITES, RESHARDING, RUNS, SHARED_STATE, SITES, SUM_OPERATIONS, check_level, how_to_raise, level_of,
 };
 pub use heads::{oldest_in_shards_ms, tenants_in_shards};
 pub use lateness::{EXCESSIVE_SKEW_MS, LATE_AFTER_MS, LONGEST_REPLAY_MS};

@@ -84,6 +84,7 @@ pub(crate) const CHECKS: &[Advice] = &[
     advice(Check::PushesStopped, "RingwoodWorkMissing", "kubectl logs POD, for the sender at that site"),
     advice(Check::ScrapesMissed, "RingwoodScrapesMissed", "ringwood tool query 'topk(5, scrape_duration_seconds)'"),
     advice(Check::SamplesRejected, "RingwoodSamplesRejected", "open the web page Targets"),
+    advice(Check::EntryNotApplied, "RingwoodEntryNotApplied", "ringwood ctl drop list"),
     advice(Check::QueriesLimited, "RingwoodQueriesLimited", "open the web page Queries"),
     advice(Check::BackupFailing, "RingwoodBackupFailing", "ringwood ctl events --kind=backup"),
     advice(Check::AbandonedHistory, "RingwoodAbandonedHistory", "ringwood ctl recover bucket --dry-run"),
@@ -114,7 +115,7 @@ pub(crate) const CHECKS: &[Advice] = &[
 ];
 
 /// What a scraper behind a gateway may report about itself. The cluster checks its certificate.
-pub const CHECKS_OF_EDGES: [Check; 17] = [
+pub const CHECKS_OF_EDGES: [Check; 18] = [
     Check::Panicked,
     Check::ClockSkew,
     Check::FilesShort,
@@ -129,6 +130,7 @@ pub const CHECKS_OF_EDGES: [Check; 17] = [
     Check::ScrapeBufferFilling,
     Check::ScrapesMissed,
     Check::SamplesRejected,
+    Check::EntryNotApplied,
     Check::TargetsDiffer,
     Check::WarningsRepeated,
     Check::ExternalLabelsOverridden,

@@ -21,7 +21,7 @@ use self::renewing::longest_extension;
 use crate::balance::Balance;
 use crate::cluster::Cluster;
 use crate::deliveries::{Backlog, Deliveries};
-use crate::ownership::{Ownership, without};
+use crate::ownership::{Absence, Ownership, without};
 use crate::worker::{Identity, LeaseEvent, ScraperReport, WorkReport, Worker};
 
 /// How often the lease is renewed, unless it is extended.
@@ -167,7 +167,7 @@ impl LeaseKeeper {
         } else {
             self.leave().await;
             self.ownership.send_modify(Ownership::release_all);
-            self.ownership.send_if_modified(|ownership| ownership.settle(u64::MAX));
+            self.ownership.send_if_modified(|ownership| ownership.settle(u64::MAX, 0));
             work.wait().await;
         }
     }
@@ -331,11 +331,16 @@ impl LeaseKeeper {
         if let Some(since) = self.cut_off_since.take().or(ended) {
             tracing::info!(ring = %self.identity.ring, "this process has its lease again");
             self.returned = Some((now, now.duration_since(since)));
+            self.ownership.send_if_modified(|ownership| {
+                ownership.absence = Some(Absence { epoch: ownership.epoch(), handover_ms: None });
+                // Nobody waits for this change.
+                false
+            });
         }
         let epoch = held.map_or(reply.epoch, |held| held.epoch);
         self.lease = Some(Lease { until, epoch });
         self.publish();
-        self.settle(reply.settled_epoch);
+        self.settle(reply);
         self.stand_in(reply);
         self.balance.follow(reply.mean_load, self.known_since.1, now);
     }
@@ -379,11 +384,11 @@ impl LeaseKeeper {
     }
 
     /// Handles the membership version that all workers have applied, as reported by meta.
-    fn settle(&self, settled: Option<u64>) {
+    fn settle(&self, reply: &LeaseReply) {
         let (epoch, since) = self.known_since;
         let is_over = self.clock.now().duration_since(since) > HANDOVER_LIMIT;
-        let settled = if is_over { epoch } else { settled.unwrap_or(0) };
-        self.ownership.send_if_modified(|ownership| ownership.settle(settled));
+        let (settled, at_ms) = if is_over { (epoch, 0) } else { (reply.settled_epoch.unwrap_or(0), reply.settled_ms) };
+        self.ownership.send_if_modified(|ownership| ownership.settle(settled, at_ms));
     }
 
     fn check_skew(&mut self, skew_ms: i64) {

@@ -34,7 +34,7 @@ pub use cluster::Cluster;
 pub use deliveries::{Backlog, Deliveries, Rings};
 pub use last_membership::LastMembership;
 pub use lease::LeaseKeeper;
-pub use ownership::{ItemWork, Ownership};
+pub use ownership::{HANDOVER_DELAY_MS, ItemWork, Ownership};
 pub use ring_member::{Assignment, Backlogs, Leaving, RingMember};
 pub use worker::{Identity, ItemDigest, LeaseEvent, ScraperReport, WorkReport, Worker};
 pub use worker_ring::WorkerRing;

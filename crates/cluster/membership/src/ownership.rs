@@ -6,6 +6,9 @@ use std::sync::Arc;
 use model::TargetId;
 use ring::ScraperRing;
 
+/// Items change their owner this long after their membership version is settled, in ms. By then both owners know that time.
+pub const HANDOVER_DELAY_MS: i64 = 2_000;
+
 /// What to do with an item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ItemWork {
@@ -32,6 +35,19 @@ pub struct Ownership {
     /// Items that this worker has in place of their owners, which have not discovered them.
     pub(crate) stand_in: Arc<BTreeSet<TargetId>>,
     pub(crate) is_cut_off: bool,
+    /// See [`Self::handover_ms`].
+    pub(crate) handover_ms: i64,
+    /// The last time in which this worker had no lease.
+    pub(crate) absence: Option<Absence>,
+}
+
+/// A time without a lease, after which a worker can't know whether others have had its items.
+#[derive(Clone, Copy)]
+pub(crate) struct Absence {
+    /// The membership version with which the worker went on.
+    pub(crate) epoch: u64,
+    /// When the items were handed back, in ms; `None` until a later version is settled.
+    pub(crate) handover_ms: Option<i64>,
 }
 
 impl Ownership {
@@ -44,6 +60,8 @@ impl Ownership {
             settled: 0,
             stand_in: Arc::default(),
             is_cut_off: false,
+            handover_ms: 0,
+            absence: None,
         }
     }
 
@@ -78,11 +96,33 @@ impl Ownership {
         self.ring.as_ref().is_some_and(|ring| is_owner(ring) || self.stand_in.contains(&item))
     }
 
+    /// The worker from which an item was just taken over.
+    pub fn predecessor(&self, item: TargetId) -> Option<&str> {
+        let is_member = self.is_member() && !self.stand_in.contains(&item);
+        self.before.owner(item).filter(|owner| is_member && *owner != &*self.me)
+    }
+
     /// Whether an item was just taken over from a live worker that may still work on it.
     pub fn has_live_predecessor(&self, item: TargetId) -> bool {
-        let before = self.before.owner(item).filter(|owner| *owner != &*self.me);
-        let is_member = self.is_member() && !self.stand_in.contains(&item);
-        is_member && before.is_some_and(|owner| self.live.contains(owner))
+        self.predecessor(item).is_some_and(|owner| self.is_live(owner))
+    }
+
+    /// Whether a worker has a lease.
+    pub fn is_live(&self, worker: &str) -> bool {
+        self.live.contains(worker)
+    }
+
+    /// The time in ms at which the items that have moved last change their owner. All workers get the same time, so work that
+    /// must be done exactly once can end at one owner where it begins at the other.
+    pub fn handover_ms(&self) -> i64 {
+        self.handover_ms
+    }
+
+    /// If other workers may have done this worker's work of a time in ms, because this worker had no lease: the membership version
+    /// with which this worker went on.
+    pub fn epoch_of_absence(&self, time_ms: i64) -> Option<u64> {
+        let absence = self.absence.filter(|it| it.handover_ms.is_none_or(|handover_ms| time_ms < handover_ms));
+        if self.is_cut_off { Some(self.epoch()) } else { absence.map(|it| it.epoch) }
     }
 
     /// What to do with an item. The caller keeps `lost` for it between calls: the membership version in which another worker became
@@ -106,12 +146,18 @@ impl Ownership {
         self.settled = self.settled.min(self.epoch().saturating_sub(1));
     }
 
-    /// Records that all workers have applied this membership version. Returns whether that is new.
-    pub(crate) fn settle(&mut self, epoch: u64) -> bool {
+    /// Records that all workers have applied this membership version. `settled_ms` is the time of that; 0: unknown. Returns
+    /// whether the version is new.
+    pub(crate) fn settle(&mut self, epoch: u64, settled_ms: i64) -> bool {
         if epoch <= self.settled {
             return false;
         }
         self.settled = epoch;
+        self.handover_ms = settled_ms + HANDOVER_DELAY_MS;
+        let own_epoch = self.epoch();
+        if let Some(absence) = self.absence.as_mut().filter(|it| (it.epoch + 1..=epoch).contains(&own_epoch)) {
+            absence.handover_ms.get_or_insert(self.handover_ms);
+        }
         if let Some(ring) = self.ring.as_ref().filter(|ring| ring.epoch() <= epoch) {
             self.before = ring.clone();
         }
@@ -137,6 +183,8 @@ mod tests {
         let before = ring(1, &["a", "c"]);
         let mut ownership = Ownership {
             is_cut_off: false,
+            handover_ms: 0,
+            absence: None,
             me: "b".into(),
             ring: Some(ring(2, &["a", "b"])),
             before: before.clone(),
@@ -154,7 +202,7 @@ mod tests {
         assert!(live > 50 && dead > 50, "{live} {dead}");
         assert!(!Ownership::nothing("b").has_live_predecessor(TargetId(1)));
         // Once all workers have applied it, no other one has this worker's items.
-        assert!(!ownership.settle(1) && ownership.settle(2));
+        assert!(!ownership.settle(1, 0) && ownership.settle(2, 0));
         let mut own = (0..1_000).map(|number| TargetId(number << 64 | number)).filter(|item| ownership.owns(*item));
         assert!(!own.any(|item| ownership.has_live_predecessor(item)));
     }

@@ -1,20 +1,21 @@
 //! The settings that drop, relabel and sum the series of a tenant, as users write them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use model::{NameScheme, TenantId, Timestamp};
 use series_filter::{Entry, EntryId, Relabelling, SeriesFilter, UNREMOVABLE_LABELS, matches_everything};
 use yaml::At;
 
-use crate::document::Layer;
+use crate::document::{Document, Layer};
 use crate::settings::Settings;
 use crate::store::{Source, Stored};
-use crate::values::{SelectorKey, Time};
+use crate::values::{OperationName, SelectorKey, Time};
 
 /// The most entries that the file, or `ringwood ctl drop`, may have for one tenant or for the defaults. Each scraper gets all
 /// entries of its tenants, and reports a number for each.
 pub const MAX_DROP_ENTRIES: usize = 200;
-/// The most bytes of an entry's selector. Metric names of 40 characters fit 400 times.
+/// The most bytes of an entry's selector, and of the metrics in its operations. Metric names of 40 characters fit 400 times.
 const MAX_SELECTOR_BYTES: usize = 16 << 10;
 /// The most characters of the reason for an entry, and of the name of its author.
 const MAX_TEXT_CHARS: usize = 200;
@@ -34,6 +35,8 @@ yaml::record! {
         pub selector: SelectorKey,
         /// The labels to sum away. If there are none, the series are dropped.
         pub without: Vec<String> => flow,
+        /// How the series of a metric are combined, by its name. Otherwise the type of the metric decides.
+        pub operations: BTreeMap<String, OperationName>,
         /// Whether the selector may match all series.
         pub all_series: bool,
         /// When the entry expires.
@@ -65,6 +68,7 @@ impl DropEntry {
             id: EntryId::new(tenant, &self.selector.parsed, &self.without),
             selector: self.selector.parsed.clone(),
             without: self.without.clone(),
+            operations: self.operations.iter().filter_map(|(metric, it)| Some((metric.clone(), it.0?))).collect(),
             reason: self.reason.clone(),
             until: self.until.map(|Time(time)| time),
         }
@@ -91,6 +95,15 @@ impl DropEntry {
         }
         if let Some(label) = self.without.iter().find(|it| it.is_empty() || UNREMOVABLE_LABELS.contains(&it.as_str())) {
             return Some(("without", format!("the label {label:?} can't be summed away")));
+        }
+        if let Some((metric, _)) = self.operations.iter().find(|(_, operation)| operation.0.is_none()) {
+            return Some(("operations", format!("the metric {metric:?} needs one of counter, gauge, max and min")));
+        }
+        if !self.operations.is_empty() && self.without.is_empty() {
+            return Some(("operations", "only an entry that sums labels away has operations".to_owned()));
+        }
+        if self.operations.keys().map(String::len).sum::<usize>() > MAX_SELECTOR_BYTES {
+            return Some(("operations", format!("the metrics with operations exceed {MAX_SELECTOR_BYTES} bytes")));
         }
         let is_unfit = |text: &str| text.chars().count() > MAX_TEXT_CHARS || text.contains(char::is_control);
         let (key, _) =
@@ -145,7 +158,28 @@ impl Layer {
     }
 }
 
+impl Document {
+    /// Removes the entries that choose operations. A scraper that ignores the choice would add up a maximum.
+    pub(crate) fn remove_entries_with_operations(&mut self) {
+        for tenant in Vec::from_iter(self.tenants().cloned().map(Some).chain([None])) {
+            self.edit(tenant.as_ref(), |layer| {
+                let mut entries = layer.drop_entries();
+                if entries.extract_if(.., |entry| !entry.operations.is_empty()).count() > 0 {
+                    layer.set_drop_entries(&entries);
+                }
+            });
+        }
+    }
+}
+
 impl Stored {
+    /// Whether any entry is left out as invalid, as one of a later release can be.
+    pub fn has_invalid_entries(&self) -> bool {
+        let tenants = self.file.tenants().chain(self.command.tenants()).map(Some).chain([None]);
+        let written_count = |layer: &Layer| layer.only(&[DROP_SERIES]).settings().drop_series.len();
+        tenants.flat_map(|it| self.layers(it)).any(|(.., layer)| layer.drop_entries().len() < written_count(layer))
+    }
+
     /// The entries that apply to a tenant; for `None`, those of the defaults. Unlike other settings, they add up over all layers.
     pub fn drop_entries(&self, tenant: Option<&TenantId>) -> Vec<StoredEntry> {
         let mut entries = Vec::new();

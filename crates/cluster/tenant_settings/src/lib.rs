@@ -27,7 +27,7 @@ pub use policy::{InvalidEntry, PolicyEntry, WrittenEntry};
 pub use settings::{AttributedLabel, BlockedQuery, Settings};
 pub use store::{Source, Stored, change, for_receiver, for_scraper};
 pub use tenants::Tenants;
-pub use values::{Bytes, InvalidValue, SelectorKey, Time};
+pub use values::{Bytes, InvalidValue, OperationName, SelectorKey, Time};
 
 /// Begins the last clause in the message of a series limit, which names what has grown most.
 pub const GROWTH_CLAUSE: &str = "; the metric ";

@@ -87,11 +87,14 @@ pub fn for_receiver(stored: &[u8], may_write: &dyn Fn(&str) -> bool) -> Vec<u8> 
 
 /// What a scraper gets with its lease: the settings that drop, relabel and sum the series of the tenants that it may write. The
 /// result has a compressed document for each source with such settings, by the name of the source.
-pub fn for_scraper(table: &Table, may_write: &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes> {
+pub fn for_scraper(table: &Table, feature_level: u32, may_write: &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes> {
     let reduce = |source: Source| {
         let (_, stored) = table.value(&source.key())?;
         let mut document = Document::parse_stored(&decompress(stored)?);
         document.retain(|key| FILTER_KEYS.contains(&key), may_write);
+        if feature_level < cluster_state::SUM_OPERATIONS {
+            document.remove_entries_with_operations();
+        }
         let has_settings = document != Document::default();
         has_settings.then(|| (source.name().to_owned(), compress(yaml::to_text(&document).as_bytes())))
     };

@@ -5,6 +5,7 @@ use std::cmp::Ordering;
 use go_compat::{Decimals, format_rfc3339, parse_rfc3339};
 use model::{Selector, TenantId, Timestamp};
 use promql::ParseOptions;
+use series_filter::{Operation, UnknownOperation};
 use stdx::ByteSize;
 use yaml::Text;
 
@@ -69,6 +70,28 @@ impl Text for Time {
 }
 
 yaml::as_text!(Time);
+
+/// The operation that an entry chooses for a metric; `None`: null.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct OperationName(pub Option<Operation>);
+
+impl Text for OperationName {
+    type Error = UnknownOperation;
+
+    fn parse(text: &str) -> Result<Self, Self::Error> {
+        text.parse().map(Some).map(Self)
+    }
+
+    fn print(&self) -> String {
+        self.0.map(Operation::as_str).unwrap_or_default().to_owned()
+    }
+
+    fn empty() -> Self {
+        Self(None)
+    }
+}
+
+yaml::as_text!(OperationName);
 
 /// A series selector, such as `{namespace="x"}`. It can be the key of a mapping, so selectors are compared by their texts.
 #[derive(Clone, Debug, Default)]

@@ -12,12 +12,12 @@ use std::time::Duration;
 use cluster_state::ClusterState;
 use futures::future::BoxFuture;
 use membership::Cluster;
-use model::{TenantId, Timestamp};
+use model::{Selector, TenantId, Timestamp};
 use parking_lot::{Mutex, RwLock};
 use prost::Message;
 use proto::meta::{self, LeaseReply, LeaseRequest, LeaveRequest};
 use ring::SiteLabel;
-use series_filter::{Context, EntryId, SeriesFilter};
+use series_filter::{Context, Entry, EntryId, SeriesFilter};
 use stdx::{CpuPool, Disk};
 use tenant_settings::{Stored, Tenants};
 use tokio::sync::watch;
@@ -43,6 +43,7 @@ pub(crate) struct Filters {
 struct Compiled {
     tenants: Tenants,
     site_label: Arc<str>,
+    fault: Option<&'static str>,
 }
 
 /// The filter for the pages of one target, at the time of one scrape.
@@ -67,7 +68,29 @@ impl TargetFilter {
     }
 }
 
+/// Selects the series about which two filters may decide differently.
+pub(crate) fn changed_series(
+    earlier: Option<&TargetFilter>,
+    later: Option<&TargetFilter>,
+) -> impl Iterator<Item = Selector> + use<> {
+    let relabelling = |it: Option<&TargetFilter>| it.map(|it| it.filter.relabelling().clone()).unwrap_or_default();
+    if relabelling(earlier) != relabelling(later) {
+        return vec![Selector::default()].into_iter();
+    }
+    let entries =
+        [earlier, later].map(|it| Vec::from_iter(it.into_iter().flat_map(|it| it.filter.active_entries(it.now))));
+    let is_in_both = |entry: &Entry| {
+        entries.iter().all(|all| all.iter().any(|it| it.id == entry.id && it.operations == entry.operations))
+    };
+    Vec::from_iter(entries.iter().flatten().filter(|it| !is_in_both(it)).map(|it| it.selector.clone())).into_iter()
+}
+
 impl Filters {
+    /// Why the scraper does not apply all entries that meta has sent.
+    pub(crate) fn fault(&self) -> Option<&'static str> {
+        self.compiled.read().fault
+    }
+
     /// The filter of a tenant; `None` if the tenant has no such settings.
     pub(crate) fn of_tenant(&self, tenant: &TenantId, now: Timestamp) -> Option<TargetFilter> {
         let compiled = self.compiled.read();
@@ -79,13 +102,17 @@ impl Filters {
         SiteLabel::new(&self.compiled.read().site_label)
     }
 
-    /// Replaces the filters. Returns false, without any change, if the message is damaged.
+    /// Replaces the filters. Returns false, and keeps the known filters, if the message is damaged.
     fn replace(&self, message: meta::Filters) -> bool {
-        let Some(stored) = Stored::from_scraper_documents(&message.documents) else { return false };
+        let Some(stored) = Stored::from_scraper_documents(&message.documents) else {
+            self.compiled.write().fault = Some("the scraper can't read the settings that the cluster has sent");
+            return false;
+        };
+        let fault = stored.has_invalid_entries().then_some("the release of the scraper rejects an entry");
         let tenants = Tenants::default();
         tenants.set(&stored);
         let mut compiled = self.compiled.write();
-        *compiled = Compiled { tenants, site_label: message.site_label.as_str().into() };
+        *compiled = Compiled { tenants, site_label: message.site_label.as_str().into(), fault };
         // The lock is still held, so that the digest is that of the compiled filters also when two replies arrive at once.
         self.message.send_replace(message);
         true
@@ -111,6 +138,7 @@ impl FilterFile {
             read => read?,
         };
         if !meta::Filters::decode(&bytes[..]).is_ok_and(|message| filters.replace(message)) {
+            filters.compiled.write().fault = None;
             tracing::warn!(path = %path.display(), "the file is damaged, so no series is dropped until the cluster answers");
         }
         Ok(())

@@ -28,6 +28,7 @@ mod progress;
 mod schedule;
 mod scrape_loop;
 mod scraper;
+mod shared_sums;
 mod status;
 mod target;
 #[cfg(test)]
@@ -38,6 +39,6 @@ pub use job::{Enforcement, Histograms, Job, Limits};
 pub use memory::{MemoryLimits, Resident, ScrapeMemory};
 pub use scraper::{Config, Environment, MakeClient, Scraper};
 pub use status::{
-    ActiveTarget, FilteredSeries, Health, Overrides, PoolTargets, RefusedSeries, RejectedSamples, ScrapeStatus,
+    ActiveTarget, FilteredSeries, Health, Merging, Overrides, PoolTargets, RefusedSeries, RejectedSamples, ScrapeStatus,
 };
 pub use target::{Populated, Target, TargetError};

@@ -37,6 +37,7 @@ pub(crate) struct Metrics {
     pub(crate) samples: Counter,
     pub(crate) missed_scrapes: Counter,
     pub(crate) withheld_failures: Counter,
+    pub(crate) unapplied_entries: Counter,
     clock_offset_seconds: FloatGauge,
     lease_held: Gauge,
     membership_epoch: Gauge,
@@ -125,6 +126,10 @@ impl Metrics {
             withheld_failures: counter(
                 "scraper_withheld_failures",
                 "Total number of failed scrapes reported late, because the target's former owner may still succeed",
+            ),
+            unapplied_entries: counter(
+                "scraper_scrapes_with_unapplied_entries",
+                "Total number of scrapes with series that an entry of drop_series should have dropped or summed, and has not",
             ),
             clock_offset_seconds: registry.register(
                 "scraper_clock_offset_seconds",

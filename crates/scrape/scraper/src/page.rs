@@ -19,17 +19,19 @@ use std::sync::Arc;
 
 use distributor::PushedSeries;
 use exposition::{Format, PageReader, ParseError};
-use model::Labels;
+use model::{Labels, Selector};
 use ring::SiteLabel;
 use row_writer::{KnownFamilies, Numbers, PartRow, ResultSeries, Scratch, Stamp, TargetRows};
 use series_filter::EntryId;
 
+pub(crate) use parse::{MAX_HISTOGRAM_CELLS, cells};
 pub(crate) use report::Report;
+pub(crate) use sums::{Share, Summed, combine, no_increase};
 
-use crate::filters::{SeriesByEntry, TargetFilter};
+use crate::filters::{SeriesByEntry, TargetFilter, changed_series};
 use crate::job::Job;
 use crate::memory::{Charge, MemoryError};
-use crate::status::{Health, Overrides};
+use crate::status::{Health, Merging, Overrides};
 use crate::target::Target;
 use known::{Known, exemplars_of, numbers_of};
 use parse::{Parsed, parse};
@@ -130,6 +132,10 @@ pub(crate) struct Pages {
     pub(crate) filter: Option<TargetFilter>,
     /// How many series of the last valid page each entry of that filter has dropped or summed.
     pub(crate) filtered_series: SeriesByEntry,
+    /// Why an entry leaves some series of the last valid page as they are.
+    pub(crate) omission: Option<String>,
+    /// A series of the last page that was parsed as a whole, which other targets may write, too.
+    pub(crate) merging: Option<Merging>,
     sums: Sums,
     /// The memory of the metadata of the last valid page, in bytes.
     families_bytes: usize,
@@ -178,11 +184,31 @@ pub(crate) struct Page<'a> {
 }
 
 impl Pages {
+    /// The state of a target that no scraper has had before its discovery at a time in ms.
+    pub(crate) fn of_new_target(discovered_ms: i64) -> Self {
+        Self { sums: Sums::of_new_target(discovered_ms), ..Self::default() }
+    }
+
+    /// Whether the last valid page had sums that are stored with the target's other series.
+    pub(crate) fn has_own_sums(&self) -> bool {
+        self.sums.has_own_results
+    }
+
+    /// Whether the last valid page had a share in sums over several targets.
+    pub(crate) fn has_shared_sums(&self) -> bool {
+        self.sums.has_shared_results
+    }
+
+    /// That share, unless it was taken before.
+    pub(crate) fn take_share(&mut self) -> Option<Share> {
+        self.sums.share.take()
+    }
+
     /// Follows a change of the configuration, which may also have changed the labels of the report series.
     pub(crate) fn reconfigure(&mut self) {
         self.forget_shape();
         self.has_report_series = false;
-        self.sums.note_new_settings();
+        self.sums.note_new_settings(Selector::default());
     }
 
     /// Sets the label that names sites for the next page.
@@ -200,7 +226,10 @@ impl Pages {
             (new, earlier) => new.is_none() && earlier.is_none(),
         };
         if !is_as_before {
-            self.reconfigure();
+            self.forget_shape();
+            self.has_report_series = false;
+            changed_series(self.filter.as_ref(), filter.as_ref())
+                .for_each(|series| self.sums.note_new_settings(series));
         }
         self.filter = filter;
     }
@@ -240,6 +269,7 @@ impl Pages {
     ) -> PageRows {
         if page.body.is_empty() {
             self.read_method = ReadMethod::Empty;
+            self.sums.note_empty_page();
             // The counts of a filter are those of the last page that was parsed or changed.
             if !std::mem::take(&mut self.filtered_series).is_empty() {
                 self.forget_shape();
@@ -266,6 +296,8 @@ impl Pages {
                 self.known = Known::of(page, self.filter.as_ref(), &self.site_label, &parsed, reader);
                 self.filtered_series = series_by_entry(&parsed.dropped, &parsed.sums);
                 self.overrides.clone_from(&parsed.overrides);
+                self.omission.clone_from(&parsed.sums.omission);
+                self.merging = parsed.merging.take();
                 let series = &parsed.series;
                 let families = &parsed.families;
                 let added = self.layouts.set_series(ResultSeries {
@@ -328,7 +360,7 @@ impl Pages {
             let (changes, columns) = reader.read_changed(page.body, &known.shape, known.lines.as_ref()?)?;
             if changes.shape != known.shape {
                 // A result depends on lines that have not changed, and on earlier pages. So only the full parser can plan sums.
-                if !known.sums.is_empty() || self.sums.has_totals() {
+                if !known.sums.is_empty() {
                     return None;
                 }
                 let added = known.follow(page, changes, columns, &mut self.layouts, &mut self.overrides, charge)?;

@@ -69,6 +69,8 @@ struct Entry {
     status: SharedStatus,
     /// When it was discovered, in ms.
     added_ms: i64,
+    /// Whether it has appeared since the last orders, so that no scraper has had it yet.
+    is_new: bool,
     /// When it was removed from discovery, in ms; `None` while it is discovered.
     removed_ms: Option<i64>,
     /// Whether a loop has written its staleness markers since then.
@@ -174,8 +176,8 @@ impl Pool {
                 let cpu = self.context.shared.cpu.sibling("relabelling");
                 (found, relabelled) = cpu.run(move || (relabelled.update(&own, &groups), relabelled)).await;
                 let mut state = self.state.lock();
-                state.is_complete = is_complete;
                 self.sync(&mut state, &job, &client, found);
+                state.is_complete = is_complete;
                 if !state.is_removed {
                     self.context.shared.metrics.observe_sync(&job.name, self.context.shared.clock.now() - started);
                 }
@@ -238,6 +240,7 @@ impl Pool {
                         settings,
                         status: SharedStatus::default(),
                         added_ms: now_ms,
+                        is_new: state.is_complete,
                         removed_ms: None,
                         has_ended: false,
                         orders: None,
@@ -277,11 +280,15 @@ impl Pool {
                 owner_epoch,
                 is_shared,
                 is_cut_off: ownership.is_cut_off(),
+                predecessor: ownership.predecessor(*id).map(Arc::from),
+                // Nobody would go on with the sums of the last scraper.
+                handover_ms: if is_leaving && !ownership.has_successors() { 0 } else { ownership.handover_ms() },
                 settings: entry.settings.clone(),
             };
+            let new_since_ms = std::mem::take(&mut entry.is_new).then_some(entry.added_ms);
             match &entry.orders {
                 Some(orders) => send_order(orders, order),
-                None if needs_loop => entry.orders = Some(self.start_loop(order, entry.status.clone())),
+                None if needs_loop => entry.orders = Some(self.start_loop(order, entry.status.clone(), new_since_ms)),
                 None => {}
             }
             entry.orders.is_some() || !entry.is_over(now_ms)
@@ -293,9 +300,14 @@ impl Pool {
         }
     }
 
-    fn start_loop(self: &Arc<Self>, order: Order, status: SharedStatus) -> watch::Sender<Order> {
+    fn start_loop(
+        self: &Arc<Self>,
+        order: Order,
+        status: SharedStatus,
+        new_since_ms: Option<i64>,
+    ) -> watch::Sender<Order> {
         let (sender, orders) = watch::channel(order);
-        let scrape_loop = ScrapeLoop::new(self.context.shared.clone(), orders, status);
+        let scrape_loop = ScrapeLoop::new(self.context.shared.clone(), orders, status, new_since_ms);
         let pool = self.clone();
         self.context.loops.spawn("scrape-loop", async move {
             tokio::select! {
@@ -354,7 +366,8 @@ fn send_order(orders: &watch::Sender<Order>, next: Order) {
             // Shards ignore the final records of an earlier membership version if a new owner has begun.
             Work::Scrape | Work::End { .. } => next,
             // A stopping loop keeps its last settings and membership version.
-            Work::HandOver | Work::Stop => Order { work: next.work, ..order.clone() },
+            Work::HandOver | Work::Stop if order.work == next.work => order.clone(),
+            Work::HandOver | Work::Stop => Order { work: next.work, handover_ms: next.handover_ms, ..order.clone() },
         };
         let is_same = order.is_same(&next);
         *order = next;

@@ -107,6 +107,8 @@ pub(crate) struct Progress {
     pages: Mutex<BTreeMap<TargetId, PageSize>>,
     /// The number of scrapes that are planned and have not ended, by their time in ms and their timeout.
     planned: Mutex<BTreeMap<(i64, Duration), u32>>,
+    /// The number of [`UnfinishedSums`], by their interval.
+    summing: Mutex<BTreeMap<Duration, u32>>,
     /// Is notified when the targets or their intervals change.
     changed: Notify,
 }
@@ -120,11 +122,27 @@ pub(crate) struct PlannedScrape {
 
 impl Drop for PlannedScrape {
     fn drop(&mut self) {
-        if let Entry::Occupied(mut count) = self.progress.planned.lock().entry((self.tick_ms, self.timeout)) {
-            *count.get_mut() -= 1;
-            if *count.get() == 0 {
-                count.remove();
-            }
+        count_down(&mut self.progress.planned.lock(), (self.tick_ms, self.timeout));
+    }
+}
+
+/// Sums that count as unfinished until this is dropped.
+pub(crate) struct UnfinishedSums {
+    progress: Arc<Progress>,
+    interval: Duration,
+}
+
+impl Drop for UnfinishedSums {
+    fn drop(&mut self) {
+        count_down(&mut self.progress.summing.lock(), self.interval);
+    }
+}
+
+fn count_down<K: Ord>(counts: &mut BTreeMap<K, u32>, key: K) {
+    if let Entry::Occupied(mut count) = counts.entry(key) {
+        *count.get_mut() -= 1;
+        if *count.get() == 0 {
+            count.remove();
         }
     }
 }
@@ -211,6 +229,18 @@ impl Progress {
     /// The longest timeout of the scrapes that are planned or running.
     pub(crate) fn longest_timeout(&self) -> Duration {
         self.planned.lock().keys().map(|(_, timeout)| *timeout).max().unwrap_or_default()
+    }
+
+    /// Records that sums with an interval have to be handed over.
+    pub(crate) fn begin_sums(self: &Arc<Self>, interval: Duration) -> UnfinishedSums {
+        *self.summing.lock().entry(interval).or_default() += 1;
+        UnfinishedSums { progress: self.clone(), interval }
+    }
+
+    /// How long the hand-over of all sums may take: an interval until the last scrape, and another until the end of its row.
+    pub(crate) fn time_for_sums(&self) -> Duration {
+        let delay = Duration::from_millis(membership::HANDOVER_DELAY_MS.unsigned_abs());
+        self.summing.lock().keys().next_back().map_or(Duration::ZERO, |interval| delay + 2 * *interval)
     }
 
     /// Records the size of a target's page.

@@ -4,6 +4,7 @@ mod ending;
 mod reading;
 mod reporting;
 mod splitting;
+mod turns;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -33,9 +34,11 @@ use crate::page::{Pages, Tools};
 use crate::pool::Pools;
 use crate::progress::{Progress, RefusedCount};
 use crate::schedule::Schedule;
+use crate::shared_sums::{Counted, Member, Predecessor, SharedSums};
 use crate::status::{Rejecter, SharedStatus, rejected_count};
 use crate::target::Target;
 use reading::Outcomes;
+use turns::Turns;
 
 /// How long the former owner of a target may still scrape it after all scrapers have applied the change: it is notified with
 /// the next renewal of its lease.
@@ -51,6 +54,7 @@ pub(crate) struct Shared {
     /// Leads to the outbox.
     pub(crate) pacing: Pacing,
     pub(crate) pools: Pools,
+    pub(crate) sums: SharedSums,
     pub(crate) progress: Arc<Progress>,
     pub(crate) filters: Arc<Filters>,
     pub(crate) clock: Clock,
@@ -74,14 +78,19 @@ pub(crate) struct Order {
     pub(crate) is_shared: bool,
     /// Whether this scraper keeps the target without a lease.
     pub(crate) is_cut_off: bool,
+    /// The target's former owner, until all scrapers have applied the change.
+    pub(crate) predecessor: Option<Arc<str>>,
+    /// See [`Ownership::handover_ms`](membership::Ownership::handover_ms).
+    pub(crate) handover_ms: i64,
     pub(crate) settings: Arc<Settings>,
 }
 
 impl Order {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        let Self { work, owner_epoch, is_shared, is_cut_off, settings } = self;
+        let Self { work, owner_epoch, is_shared, is_cut_off, predecessor, handover_ms, settings } = self;
         (*work, *owner_epoch, *is_shared, *is_cut_off)
             == (other.work, other.owner_epoch, other.is_shared, other.is_cut_off)
+            && (predecessor, *handover_ms) == (&other.predecessor, other.handover_ms)
             && Arc::ptr_eq(settings, &other.settings)
     }
 }
@@ -95,7 +104,7 @@ pub(crate) enum Work {
     /// It was removed from discovery at this time, in ms: stop, and write staleness markers. If the scraper is leaving, it does not
     /// wait for a successor.
     End { removed_ms: i64, is_leaving: bool },
-    /// Stop.
+    /// Stop, after the last scrape that this scraper adds to sums.
     Stop,
 }
 
@@ -116,6 +125,12 @@ pub(crate) struct ScrapeLoop {
     status: SharedStatus,
     /// The time until which the target's former owner may also scrape it.
     shared_until: Option<Instant>,
+    /// Which scrapes this scraper adds to sums.
+    turns: Turns,
+    /// The target's former owner, until the sums over several targets know of it.
+    predecessor: Option<Predecessor>,
+    /// The place of the target in those sums, if it has a share in them.
+    sum_member: Option<Member>,
     pages: Pages,
     memory: TargetMemory,
     /// The size of the body of the last successful scrape as it was received, in bytes.
@@ -127,7 +142,7 @@ pub(crate) struct ScrapeLoop {
     last_start: Option<Instant>,
     /// The timestamp of the newest samples sent.
     newest_ms: Option<i64>,
-    /// A failed scrape that waits for the result of the former owner. Its timer or the next record takes it.
+    /// A scrape that waits for the result of the former owner. Its timer or the next record takes it.
     withheld: Arc<Mutex<Option<Withheld>>>,
     under_way: FuturesUnordered<BoxFuture<'static, Vec<Shipped>>>,
 }
@@ -135,8 +150,17 @@ pub(crate) struct ScrapeLoop {
 type Withheld = (Vec<Shipment>, PartOrder);
 
 impl ScrapeLoop {
-    pub(crate) fn new(shared: Arc<Shared>, orders: watch::Receiver<Order>, status: SharedStatus) -> Self {
+    /// `new_since_ms` is the time of the target's discovery, if no scraper has had the target before.
+    pub(crate) fn new(
+        shared: Arc<Shared>,
+        orders: watch::Receiver<Order>,
+        status: SharedStatus,
+        new_since_ms: Option<i64>,
+    ) -> Self {
         Self {
+            turns: Turns::default(),
+            predecessor: None,
+            sum_member: None,
             shared_until: None,
             memory: TargetMemory::new(&shared.memory),
             last_body_bytes: 0,
@@ -145,7 +169,7 @@ impl ScrapeLoop {
             shared,
             orders,
             status,
-            pages: Pages::default(),
+            pages: new_since_ms.map_or_else(Pages::default, Pages::of_new_target),
             read_by: None,
             last_start: None,
             newest_ms: None,
@@ -166,11 +190,23 @@ impl ScrapeLoop {
                 self.shared_until = Some(clock.now() + HANDOVER_GRACE);
             }
             let schedule = Schedule::new(order.settings.target.id, order.settings.target.interval);
-            let has_new_order = match order.work {
+            self.turns.follow(&order);
+            if let Some(name) = order.predecessor.clone() {
+                self.predecessor = Some(Predecessor { name, epoch: order.owner_epoch, is_live: order.is_shared });
+            }
+            let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
+            let has_sums = self.pages.has_own_sums() || self.pages.has_shared_sums();
+            let owes_scrape =
+                order.work == Work::Stop && has_sums && self.turns.is_before_end(tick - schedule.interval_ms());
+            let work = if owes_scrape { Work::HandOver } else { order.work };
+            if !matches!(work, Work::Scrape | Work::HandOver) {
+                self.sum_member = None;
+            }
+            let has_new_order = match work {
                 Work::Scrape | Work::HandOver => {
                     has_ended = false;
-                    let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
                     let _planned = self.shared.progress.plan(tick, order.settings.target.timeout);
+                    let _sums = has_sums.then(|| self.shared.progress.begin_sums(order.settings.target.interval));
                     if self.wait_until(tick).await {
                         if tick <= last_tick {
                             // The clock was set back. Staleness markers need not follow the samples in the future.
@@ -253,6 +289,7 @@ impl ScrapeLoop {
         if error.is_none() {
             shared.progress.note_page(order.settings.target.id, &counts, schedule.interval_ms());
         }
+        self.add_to_shared_sums(&order.settings, schedule, tick_ms);
         self.report(&order.settings.job, &counts, error.as_ref(), wall_ms, duration);
         if separate.is_empty() {
             self.status.lock().rejected_samples.set(Rejecter::Separate, None);
@@ -270,15 +307,36 @@ impl ScrapeLoop {
         drop(charge);
         let part_order = self.pages.layouts.part_order(tick_ms);
         let is_shared = order.is_shared || self.shared_until.is_some_and(|until| start < until);
-        if error.is_some() && is_shared {
-            // The former owner may scrape successfully, and the first result for a tick wins: its result has arrived by the end
-            // of the timeout.
-            shared.metrics.withheld_failures.inc();
+        let lacks_increases = self.pages.has_own_sums() && !self.turns.has(tick_ms - schedule.interval_ms());
+        if error.is_some() && is_shared || lacks_increases {
+            // The former owner may scrape successfully, and knows the earlier values of counters. The first result for a tick
+            // wins, and the former owner's result has arrived by the end of the timeout.
+            shared.metrics.withheld_failures.inc_by(error.is_some().into());
             self.send_at(start + order.settings.target.timeout, stamp, shipments, part_order);
         } else {
             self.send(stamp, shipments, part_order);
         }
         shared.metrics.scrape_duration.observe(shared.clock.now().duration_since(start).as_secs_f64());
+    }
+
+    /// Hands the share of a scrape to the sums over several targets. A failed scrape has none, but they must not wait for it.
+    fn add_to_shared_sums(&mut self, settings: &Settings, schedule: Schedule, tick_ms: i64) {
+        let share = self.pages.take_share();
+        if !self.pages.has_shared_sums() {
+            self.sum_member = None;
+            return;
+        }
+        let Settings { job, target, .. } = settings;
+        self.sum_member.take_if(|member| !member.is_for(&job.name, target));
+        let member = self.sum_member.get_or_insert_with(|| self.shared.sums.join(&job.name, target, tick_ms));
+        let is_own_turn = self.turns.has(tick_ms - schedule.interval_ms());
+        // The former owner has counted the increases from before this scraper's turn.
+        let share = share.map(|share| match (is_own_turn, self.turns.has(share.since_tick_ms)) {
+            (true, true) => (share, Counted::All),
+            (true, false) => (share, Counted::Gauges),
+            (false, _) => (share, Counted::Nothing),
+        });
+        member.add(tick_ms, share, self.predecessor.take());
     }
 
     /// Runs `work`, and handles responses meanwhile.

@@ -25,6 +25,7 @@ use crate::metrics::Metrics;
 use crate::pool::{Pool, PoolContext, Pools};
 use crate::progress::{Progress, ScrapeWorker};
 use crate::scrape_loop::Shared;
+use crate::shared_sums::{SharedSums, SumContext};
 use crate::status::PoolTargets;
 
 /// The identity and settings of a scraper.
@@ -144,7 +145,7 @@ impl Scraper {
             metrics: metrics.clone(),
             clock: clock.clone(),
         };
-        let identity = Identity { ring: ring.clone(), name, incarnation, address };
+        let identity = Identity { ring: ring.clone(), name: name.clone(), incarnation, address };
         let (mut keeper, ownership) = LeaseKeeper::new(identity, Arc::new(worker), cluster, clock.clone());
         if let Some(last) = last {
             keeper.resume_with(last);
@@ -157,11 +158,25 @@ impl Scraper {
             tasks.spawn_until_stopped("scraper-remembered", file.keep(ownership.clone(), cpu.clone()));
         }
         let user_agent = HeaderValue::try_from(format!("Ringwood/{version}"));
+        let pacing = Pacing::new(outbox.clone(), delay_buffer, clock.clone(), &registry, &buffering);
+        let loops = tasks.child();
+        let sums = SharedSums::new(SumContext {
+            ring: ring.clone(),
+            scraper: name,
+            ownership: ownership.clone(),
+            pacing: pacing.clone(),
+            progress: progress.clone(),
+            metrics: metrics.clone(),
+            clock: clock.clone(),
+            cpu: cpu.clone(),
+            tasks: loops.clone(),
+        });
         let shared = Shared {
+            sums,
             ring,
             tenant,
             user_agent: user_agent.unwrap_or(HeaderValue::from_static("Ringwood")),
-            pacing: Pacing::new(outbox.clone(), delay_buffer, clock.clone(), &registry, &buffering),
+            pacing,
             outbox,
             pools: Pools::default(),
             progress: progress.clone(),
@@ -181,7 +196,7 @@ impl Scraper {
             progress,
             pools: Mutex::default(),
             tasks: tasks.child(),
-            loops: tasks.child(),
+            loops,
             membership: tasks.child(),
             buffering,
         };
@@ -264,18 +279,18 @@ impl Scraper {
     }
 
     /// Hands over all targets to the other scrapers: continues until these scrape them and all sent samples are acknowledged,
-    /// but for at most `limit`. Running scrapes whose targets other scrapers have taken over get their timeout in addition.
+    /// but for at most `limit`. Running scrapes whose targets other scrapers have taken over get [more time](Self::time_to_finish).
     ///
     /// No staleness markers are written. The distributor is drained afterwards.
     pub async fn drain(&self, limit: Duration) {
-        if !self.drain_unless_away(limit, self.longest_timeout()).await {
+        if !self.drain_unless_away(limit, self.time_to_finish()).await {
             self.stop().await;
         }
     }
 
-    /// The longest timeout of this scraper's targets.
-    pub fn longest_timeout(&self) -> Duration {
-        self.progress.longest_timeout()
+    /// How long this scraper may need for its last scrapes and sums, after others have taken its targets over.
+    pub fn time_to_finish(&self) -> Duration {
+        self.progress.longest_timeout() + self.progress.time_for_sums()
     }
 
     /// Like [`Self::drain`], with `for_running_scrapes` as the additional time. But if the cluster is away and there is a disk buffer,
@@ -289,7 +304,8 @@ impl Scraper {
         // A successor begins with the next planned time, so it does not repeat a running scrape. Without successors, no other
         // target would be scraped during the wait.
         let is_scraping = self.progress.first_planned_ms().is_some_and(|tick_ms| tick_ms <= clock.wall_ms());
-        if !has_left && is_scraping && self.ownership.borrow().has_successors() {
+        let is_summing = !self.progress.time_for_sums().is_zero();
+        if !has_left && (is_scraping || is_summing) && self.ownership.borrow().has_successors() {
             has_left = clock.timeout(for_running_scrapes, self.membership.wait()).await.is_some();
         }
         if has_left {

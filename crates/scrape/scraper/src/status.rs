@@ -1,6 +1,7 @@
 //! The status of targets, for users.
 
 mod losses;
+mod merging;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use series_filter::EntryId;
 use crate::target::Target;
 pub use losses::{RefusedSeries, RejectedSamples};
 pub(crate) use losses::{Rejecter, StoredRow, rejected_count};
+pub use merging::Merging;
 
 /// The health of a target.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,6 +74,10 @@ pub struct ScrapeStatus {
     pub overrides: Overrides,
     /// The series of the last valid page that the settings of the tenant have dropped or summed.
     pub filtered_series: Vec<FilteredSeries>,
+    /// Why an entry of `drop_series` is not applied to some series of the last valid page.
+    pub unapplied_entry: Option<String>,
+    /// A series that other targets may write, too.
+    pub merging: Option<Merging>,
 }
 
 /// The series of a target that one entry of `drop_series` drops or sums.
@@ -118,6 +124,8 @@ impl ScrapeStatus {
             format!("samples are delayed: {}", self.delay)
         } else if let Some(why) = self.rejected_samples.reason() {
             format!("some samples are not stored: {why}")
+        } else if let Some(why) = &self.unapplied_entry {
+            format!("some series are not dropped or summed: {why}")
         } else {
             String::new()
         }

@@ -91,7 +91,7 @@ impl TargetRows {
         }
     }
 
-    /// The metric families of the last result that had series.
+    /// The metric families of the last result that had series or families.
     pub fn families(&self) -> &Families {
         &self.families
     }
@@ -255,7 +255,8 @@ impl TargetRows {
         // If shards reported the split, another writer has already written the staleness markers for it.
         let is_first = !self.has_grown();
         self.parts.resize_with(parts, Part::default);
-        let has_new_families = !series.is_empty() && self.set_families(families);
+        // A page whose series are all summed with those of other targets still has their metadata.
+        let has_new_families = !(series.is_empty() && families.is_empty()) && self.set_families(families);
         let mut placed: Vec<Placing<'_>> =
             vec![Placing { is_exact: was_split || had_missing_series, ..Placing::default() }; parts];
         for (labels, sample) in series {

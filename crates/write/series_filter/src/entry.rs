@@ -1,14 +1,19 @@
 //! One entry of the setting `drop_series`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::num::ParseIntError;
 use std::str::FromStr;
 
 use model::{METRIC_NAME, MatchOp, Matcher, Selector, TenantId, Timestamp};
 
-/// The labels that no entry may sum away, beside the label of sites. Without them, the series of different targets would collide,
-/// or a histogram would lose its buckets.
-pub const UNREMOVABLE_LABELS: [&str; 4] = [METRIC_NAME, "instance", "job", "le"];
+use crate::operation::Operation;
+
+/// The labels that no entry may sum away, beside the label of sites. Without them, different services would be mixed, or a histogram
+/// would lose its buckets.
+pub const UNREMOVABLE_LABELS: [&str; 3] = [METRIC_NAME, "job", "le"];
+/// An entry that sums this label away adds up the series of different targets.
+pub const INSTANCE: &str = "instance";
 
 /// Identifies an entry in commands, reports and pages. Users see 16 hexadecimal digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,6 +28,8 @@ pub struct Entry {
     pub selector: Selector,
     /// The labels to sum away. If there are none, the series are dropped.
     pub without: Vec<String>,
+    /// The operations that the entry chooses, by the name of a metric. Those of other metrics follow from their types.
+    pub operations: BTreeMap<String, Operation>,
     /// Why the entry was added.
     pub reason: String,
     /// When the entry expires; `None`: never.
@@ -70,6 +77,11 @@ impl Entry {
         !self.without.is_empty()
     }
 
+    /// Whether the entry adds up the series of different targets.
+    pub fn spans_targets(&self) -> bool {
+        self.without.iter().any(|label| label == INSTANCE)
+    }
+
     /// Whether the entry can keep a query's selector from finding series. A sum does that only if the selector needs a label
     /// that is summed away.
     pub fn may_hide(&self, matchers: &[Matcher]) -> bool {
@@ -99,7 +111,7 @@ pub fn matches_everything(selector: &Selector, site_label: &str) -> bool {
             }
         };
         matcher.matches_empty()
-            || takes_any_value && [METRIC_NAME, "job", "instance", site_label].contains(&matcher.name())
+            || takes_any_value && [METRIC_NAME, "job", INSTANCE, site_label].contains(&matcher.name())
     };
     selector.0.iter().all(passes_all)
 }
@@ -115,7 +127,8 @@ pub(crate) mod tests {
     pub(crate) fn entry(text: &str, without: &[&str]) -> Entry {
         let without = Vec::from_iter(without.iter().map(|label| (*label).to_owned()));
         let selector = selector(text);
-        Entry { id: EntryId::new(None, &selector, &without), selector, without, reason: String::new(), until: None }
+        let id = EntryId::new(None, &selector, &without);
+        Entry { id, selector, without, operations: BTreeMap::new(), reason: String::new(), until: None }
     }
 
     #[test]

@@ -75,6 +75,11 @@ impl SeriesFilter {
         self.entries.iter().filter(move |entry| entry.is_active(now))
     }
 
+    /// The settings that change the labels of series.
+    pub fn relabelling(&self) -> &Relabelling {
+        &self.relabelling
+    }
+
     /// Whether the relabelling can give a series other labels.
     pub fn changes_labels(&self) -> bool {
         self.relabelling != Relabelling::default()

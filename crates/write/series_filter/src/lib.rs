@@ -9,8 +9,12 @@ mod entry;
 mod filter;
 mod index;
 mod merging;
+mod operation;
+mod safety;
 
 pub use dropped_pushes::{DroppedPushes, SeriesSample, estimate_series};
-pub use entry::{Entry, EntryId, UNREMOVABLE_LABELS, matches_everything};
+pub use entry::{Entry, EntryId, INSTANCE, UNREMOVABLE_LABELS, matches_everything};
 pub use filter::{Context, Relabelling, SENT_PAIR_LABEL, SeriesFilter, Verdict};
 pub use merging::common_value;
+pub use operation::{Doubt, Operation, SUMMED_VALUE, UnknownOperation};
+pub use safety::{Hazard, Summing, find_hazard};

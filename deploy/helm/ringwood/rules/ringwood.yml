@@ -552,6 +552,14 @@ groups:
           summary: "Two sites of tenant {{ $labels.tenant }} push as {{ $labels.site }}: their samples are mixed, or dropped as those of a replica."
           runbook: docs/runbooks/RingwoodSitesCollide.md
           runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodSitesCollide.md"
+      - alert: RingwoodEntryNotApplied
+        expr: rate(ringwood_scraper_scrapes_with_unapplied_entries_total{job="ringwood"}[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} stores series that an entry of drop_series should drop or sum."
+          runbook: docs/runbooks/RingwoodEntryNotApplied.md
+          runbook_url: "{{ $externalURL }}/docs/runbooks/RingwoodEntryNotApplied.md"
       - alert: RingwoodQueriesLimited
         expr: |
           sum by (limit) (rate(ringwood_api_queries_too_large_total{job="ringwood"}[5m])) > 0

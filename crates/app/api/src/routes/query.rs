@@ -150,7 +150,7 @@ async fn answer(
     let estimate = if compares_costs { Some(cost::estimate(app, caller, &query, longest).await) } else { None };
     let left = longest.saturating_sub(app.clock.now().saturating_duration_since(start));
     let delivery = DeliveryCheck::begin(app, caller, &query);
-    let of_dropped = dropped::info(app, caller, &query);
+    let of_dropped = dropped::Effects::of(app, caller, &query);
     let mut result = evaluate(app, caller, query, left, is_unlisted).await?;
     let mut annotations = Annotations::new(std::mem::take(&mut result.annotations));
     app.backend.storage_warnings(&trace).into_iter().for_each(|warning| annotations.warn(warning));
@@ -159,9 +159,7 @@ async fn answer(
     {
         annotations.inform_first(info);
     }
-    if let Some(info) = of_dropped
-        && dropped::is_empty(&result.value)
-    {
+    if let Some(info) = of_dropped.info(&result.value) {
         annotations.inform_first(info);
     }
     if limit > 0 && truncate(&mut result.value, limit) {

@@ -7,6 +7,7 @@ pub(super) mod features;
 pub(super) mod openapi;
 pub(super) mod sites;
 pub(super) mod stored;
+pub(super) mod sums;
 
 use std::sync::Arc;
 

@@ -1,6 +1,7 @@
 //! `ctl drop`: stops series at all scrapers and receivers, or sums some of their labels away.
 
 mod list;
+mod matching;
 mod preview;
 mod readers;
 mod rings;
@@ -15,7 +16,7 @@ use model::{TenantId, Timestamp};
 use serde_json::json;
 use series_filter::EntryId;
 use shared_state::SharedState;
-use tenant_settings::{Document, DropEntry, MAX_DROP_ENTRIES, SelectorKey, Source, Stored, Time};
+use tenant_settings::{Document, DropEntry, MAX_DROP_ENTRIES, OperationName, SelectorKey, Source, Stored, Time};
 use yaml::Text;
 
 use self::rings::{LaggingRings, load_reports};
@@ -52,16 +53,24 @@ pub(crate) struct AddEntry {
     /// Selector of the series, such as '{cluster="eu", __name__="logins_total"}'.
     #[arg(value_parser = SelectorKey::parse)]
     selector: SelectorKey,
-    /// Keep the totals of scraped series, and sum these comma separated labels away. Pushed series stay as they are.
+    /// Keep the totals of scraped series, and sum these comma separated labels away. With instance, the totals are those of
+    /// all targets of a job. Pushed series stay as they are.
     #[arg(long, value_name = "LABELS", value_delimiter = ',')]
     without: Vec<String>,
+    /// How to combine the series of a metric: counter, gauge, max or min, as in latency_max=max. Repeat the flag for each metric.
+    /// Default: by the type of the metric.
+    #[arg(long, value_name = "METRIC=OPERATION", value_parser = metric_operation, requires = "without")]
+    operation: Vec<(String, OperationName)>,
+    /// Allow a sum that changes the results of rules.
+    #[arg(long, requires = "without")]
+    change_rules: bool,
     /// How long the entry lasts, such as 24h. Default: until it is removed.
     #[arg(long = "for", value_name = "DURATION", value_parser = shared_flags::duration)]
     lasts: Option<Duration>,
     /// Why the series are dropped. Everybody who misses them is shown this text.
     #[arg(long)]
     reason: Option<String>,
-    /// Who adds the entry. Default: the user who runs this command.
+    /// Who adds the entry. Default: the user in $USER or $LOGNAME, or else "unknown".
     #[arg(long, value_name = "NAME")]
     by: Option<String>,
     /// Allow a selector that may match all series.
@@ -87,6 +96,12 @@ pub(crate) async fn run(place: &Place, command: DropCommand, output: Output) -> 
     }
 }
 
+fn metric_operation(text: &str) -> Result<(String, OperationName)> {
+    let (metric, operation) =
+        text.rsplit_once('=').context("name a metric and its operation, as in latency_max=max")?;
+    Ok((metric.to_owned(), OperationName(Some(operation.parse()?))))
+}
+
 async fn connect(place: &Place) -> Result<(Cluster, SharedState)> {
     let cluster = Cluster::with_catalog(place).await?;
     cluster.state().await?;
@@ -95,13 +110,15 @@ async fn connect(place: &Place) -> Result<(Cluster, SharedState)> {
 }
 
 async fn add(place: &Place, options: AddEntry, output: Output) -> Result<CommandOutput> {
-    let AddEntry { selector, without, lasts, reason, by, all_series, tenant, consent, bucket } = options;
+    let AddEntry { selector, without, operation, change_rules, lasts, reason, by, all_series, tenant, consent, bucket } =
+        options;
     let user = || ["USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
     let added_by = by.or_else(user).unwrap_or_else(|| "unknown".to_owned());
     let without = without.iter().map(|label| label.trim().to_owned()).collect();
     let mut written = DropEntry {
         selector,
         without,
+        operations: operation.into_iter().collect(),
         all_series,
         reason: reason.unwrap_or_default(),
         added_by,
@@ -125,6 +142,7 @@ async fn add(place: &Place, options: AddEntry, output: Output) -> Result<Command
     if consent.dry_run {
         return Ok(CommandOutput::good(report, ""));
     }
+    preview.check(change_rules)?;
     confirm(consent.yes, if entry.is_sum() { "Sum these series?" } else { "Drop these series?" })?;
     // The entry lasts from the answer on, however long the question has waited.
     let now = Timestamp(cluster.clock.wall_ms() / 1000 * 1000);

@@ -213,6 +213,8 @@ pub(super) fn of_scrape_losses(readings: &Readings, pools: &[PoolTargets], found
     let is_rising = |counter, least| readings.rising(counter, least).next().is_some();
     targets::of_refused_series(pools, found);
     targets::of_memory(pools, found);
+    targets::of_unapplied_entries(pools, found);
+    targets::of_merged_series(pools, found);
     if is_rising("target_scrapes_exceeded_memory_limit_total", 1) && !targets::lack_memory(pools) {
         let text = "has lately dropped whole scrapes for lack of memory (--memory.limit)";
         found.add(Check::ScrapeLimitHit, text, text.to_owned());

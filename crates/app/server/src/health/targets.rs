@@ -1,7 +1,9 @@
 //! Names the targets of this scraper whose pages, series or samples are not stored.
 
+use std::collections::HashSet;
+
 use proto::health::Check;
-use scraper::{PoolTargets, ScrapeStatus};
+use scraper::{Merging, PoolTargets, ScrapeStatus};
 use tenant_settings::GROWTH_CLAUSE;
 
 use super::found::Found;
@@ -32,6 +34,27 @@ pub(super) fn lack_memory(pools: &[PoolTargets]) -> bool {
 /// Finds the targets whose last scrape had samples that were rejected.
 pub(super) fn of_rejected_samples(pools: &[PoolTargets], found: &mut Found) {
     add_jobs(pools, Check::SamplesRejected, "drops samples of", |status| status.rejected_samples.reason(), found);
+}
+
+/// Finds the targets with series that an entry of `drop_series` is not applied to.
+pub(super) fn of_unapplied_entries(pools: &[PoolTargets], found: &mut Found) {
+    fn reason(status: &ScrapeStatus) -> Option<&str> {
+        status.unapplied_entry.as_deref().filter(|_| status.last_error.is_empty())
+    }
+    add_jobs(pools, Check::EntryNotApplied, "keeps series of", reason, found);
+}
+
+/// Finds the jobs in which the relabelling of a tenant gives two targets the same series. Shards need not reject any of their samples.
+pub(super) fn of_merged_series(pools: &[PoolTargets], found: &mut Found) {
+    let mut written = HashSet::new();
+    for PoolTargets { scrape_pool: job, active, .. } in pools {
+        let owned = active.iter().filter(|it| it.is_owned);
+        let mut merging = owned.filter_map(|it| Some((&it.target.tenant, it.status.merging.as_ref()?)));
+        if let Some((_, Merging { advice, .. })) = merging.find(|(tenant, it)| !written.insert((*tenant, &it.series))) {
+            let text = format!("mixes the series of the targets of job {job}: {advice}");
+            found.add(Check::SamplesRejected, &format!("merged {job}"), shown_error(&text));
+        }
+    }
 }
 
 /// Adds a problem for each job with targets that have a reason. It names the first such target, and counts the others.

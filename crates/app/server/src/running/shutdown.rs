@@ -56,10 +56,10 @@ impl Running {
     /// Shuts down gracefully, within the deadline.
     pub async fn end(self) {
         self.is_stopping.store(true, Ordering::Relaxed);
-        let longest_scrape = self.roles.scraper.as_ref().map(|role| role.scraper.longest_timeout()).unwrap_or_default();
+        let for_scraper = self.roles.scraper.as_ref().map(|role| role.scraper.time_to_finish()).unwrap_or_default();
         let (deadline, step, for_running_scrapes) = match self.process.flags.shutdown_deadline {
             Some(deadline) => (deadline, deadline / 3, deadline / 3),
-            None => (SHUTDOWN_DEADLINE + longest_scrape, SHUTDOWN_DEADLINE / 3, longest_scrape),
+            None => (SHUTDOWN_DEADLINE + for_scraper, SHUTDOWN_DEADLINE / 3, for_scraper),
         };
         let stopping = async {
             self.roles.stop(step, for_running_scrapes).await;

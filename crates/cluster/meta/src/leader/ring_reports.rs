@@ -258,7 +258,7 @@ fn add(sum: &mut RingReport, lease: &LeaseRequest) {
     sum.targets = sum.targets.saturating_add(lease.targets);
     sum.series_count = sum.series_count.zip(lease.series_count).map(|(sum, own)| sum.saturating_add(own));
     sum.refused_series = sum.refused_series.saturating_add(lease.refused_series);
-    sum.applies_filters &= lease.filters_digest.is_some();
+    sum.applies_filters &= lease.feature_level >= cluster_state::SUM_OPERATIONS;
     for (entry, series) in lease.dropped_series.iter().take(MOST_COUNTED_ENTRIES) {
         let count = sum.dropped_series.entry(*entry).or_default();
         *count = count.saturating_add(*series);

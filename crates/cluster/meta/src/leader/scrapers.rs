@@ -16,7 +16,7 @@ use super::{LEASE, Leader, LeaderObservations, Lease, is_reusable};
 #[derive(Default)]
 pub(super) struct RingObservations {
     /// The newest membership version that all of them have applied.
-    settled_epoch: u64,
+    settled: Settled,
     /// When it was last found that some have not applied the newest one.
     unsettled_at: Option<Instant>,
     /// When the targets that they have discovered were last compared.
@@ -25,6 +25,14 @@ pub(super) struct RingObservations {
     pub(super) differing_since: Option<Instant>,
     /// The last answer of [`Leader::mean_load`], and its time.
     mean_load: Option<(Option<u64>, Instant)>,
+}
+
+/// A membership version that all scrapers of a ring have applied.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Settled {
+    pub(crate) epoch: u64,
+    /// See [`meta::LeaseReply::settled_ms`].
+    pub(crate) at_ms: i64,
 }
 
 impl LeaderObservations {
@@ -72,17 +80,17 @@ impl Leader {
     ///
     /// A superseded version can't become settled later, even if all scrapers have applied newer ones: a target may have been
     /// reassigned again before its first new owner scraped it, and the next owner may not have begun.
-    pub(crate) fn settle(&self, state: &ClusterState, name: &RingName) -> Option<u64> {
+    pub(crate) fn settle(&self, state: &ClusterState, name: &RingName) -> Option<Settled> {
         let ring = state.scrapers.ring(name)?;
-        let now = self.clock.now();
+        let (now, at_ms) = (self.clock.now(), self.wall_ms());
         let mut observed = self.observed.lock();
         let LeaderObservations { leases, rings, .. } = &mut *observed;
         let known = rings.entry(name.clone()).or_default();
         // Every renewal of a lease asks, so the members are visited only during a change.
-        if known.settled_epoch == ring.epoch
+        if known.settled.epoch >= ring.epoch
             || known.unsettled_at.is_some_and(|at| is_reusable(at, now, ring.members.len()))
         {
-            return Some(known.settled_epoch);
+            return Some(known.settled);
         }
         let mut is_settled = true;
         for (scraper, member) in ring.members.iter().filter(|(_, member)| !member.is_leaving) {
@@ -94,10 +102,10 @@ impl Leader {
             }
         }
         match is_settled {
-            true => known.settled_epoch = ring.epoch.max(known.settled_epoch),
+            true => known.settled = Settled { epoch: ring.epoch, at_ms },
             false => known.unsettled_at = Some(now),
         }
-        Some(known.settled_epoch)
+        Some(known.settled)
     }
 
     /// See [`meta::LeaseReply::mean_load`].

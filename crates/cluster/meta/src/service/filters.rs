@@ -12,8 +12,9 @@ use shared_state::{Space, Table};
 
 use crate::machine::MetaView;
 
-/// Reduces the settings of tenants to the documents of [`Filters`]. It is told which tenants the scraper may write.
-pub(super) type ReduceForScraper = fn(&Table, &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes>;
+/// Reduces the settings of tenants to the documents of [`Filters`]. It is told the scraper's feature level, and which tenants the
+/// scraper may write.
+pub(super) type ReduceForScraper = fn(&Table, u32, &dyn Fn(&str) -> bool) -> BTreeMap<String, Bytes>;
 
 /// The filters that scrapers have asked for since the settings last changed. Every lease needs their digest.
 #[derive(Default)]
@@ -26,8 +27,8 @@ pub(super) struct FilterCache {
 struct Cached {
     settings_version: u64,
     site_label: SiteLabel,
-    /// By the tenants that a scraper may write. The empty list stands for all tenants.
-    by_tenants: BTreeMap<Vec<String>, Filters>,
+    /// By the feature level of a scraper, and the tenants that it may write. The empty list stands for all tenants.
+    by_tenants: BTreeMap<(u32, Vec<String>), Filters>,
 }
 
 impl FilterCache {
@@ -44,8 +45,9 @@ impl FilterCache {
             *cached = Cached { settings_version, site_label: site_label.clone(), by_tenants: BTreeMap::new() };
         }
         let tenants = &request.writable_tenants;
-        let filters = cached.by_tenants.entry(tenants.clone()).or_insert_with(|| {
-            let documents = reduce(table, &|tenant| tenants.is_empty() || tenants.iter().any(|it| it == tenant));
+        let level = request.feature_level.min(cluster_state::FEATURE_LEVEL);
+        let filters = cached.by_tenants.entry((level, tenants.clone())).or_insert_with(|| {
+            let documents = reduce(table, level, &|tenant| tenants.is_empty() || tenants.iter().any(|it| it == tenant));
             with_digest(Filters { digest: 0, documents, site_label: site_label.as_str().to_owned() })
         });
         (filters.digest != known_digest).then(|| filters.clone())

@@ -81,6 +81,7 @@ impl MetaService {
         let state = view.into_state();
         let (targets_differ, stand_in_targets) = replica.leader.stand_in_targets(&state, &id, has_targets);
         let bytes = |targets: Vec<TargetId>| targets.iter().flat_map(|target| target.0.to_be_bytes()).collect();
+        let settled = replica.leader.settle(&state, &id.ring);
         Ok(meta::LeaseReply {
             filters,
             targets_differ,
@@ -90,7 +91,8 @@ impl MetaService {
             lease_ms: (LEASE + extension).as_millis() as i64,
             extension_ms: extension.as_millis() as u32,
             wall_ms: replica.leader.wall_ms(),
-            settled_epoch: replica.leader.settle(&state, &id.ring),
+            settled_epoch: settled.map(|it| it.epoch),
+            settled_ms: settled.map_or(0, |it| it.at_ms),
             ..deliveries
         })
     }

@@ -71,7 +71,7 @@ impl Known {
 
     /// The memory that is kept between scrapes, in bytes.
     pub(super) fn size_bytes(&self) -> usize {
-        let of_filter = size_of_val(&self.dropped[..]) + size_of_val(&self.sums.inputs[..]);
+        let of_filter = size_of_val(&self.dropped[..]) + self.sums.size_bytes();
         self.lines.as_ref().map_or(0, Lines::size_bytes) + of_filter
     }
 

@@ -1,27 +1,29 @@
 //! Parses a page completely.
 
+mod summing;
+
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use exposition::{Item, Parser, Sample};
 use foldhash::fast::RandomState;
-use model::{Histogram, Labels, LabelsBuilder, Metadata, MetricType, Timestamp, Value};
+use model::{Histogram, Labels, Metadata, MetricType, Timestamp, Value};
 use ring::SiteLabel;
 use row_writer::{NumberedExemplar, Numbers, Several};
-use series_filter::{EntryId, Verdict};
+use series_filter::{EntryId, INSTANCE, Verdict};
 
 use super::attach::{attach, overridden};
-use super::cost::{Cost, DROPPED_SAMPLE_BYTES, SUM_INPUT_BYTES, TRACKED_SERIES_BYTES};
-use super::sum_plan::{Addition, Planned, SumPlan, SumPlanner};
+use super::cost::{Cost, DROPPED_SAMPLE_BYTES, TRACKED_SERIES_BYTES};
+use super::sum_plan::{SumPlan, SumPlanner};
 use super::sums::Sums;
 use super::{Counts, Page, PageError, buckets};
 use crate::filters::TargetFilter;
 use crate::memory::Charge;
-use crate::status::Overrides;
+use crate::status::{Merging, Overrides};
 
 /// The most buckets, spans and bounds of a histogram, in total: the limit of a shard.
-const MAX_HISTOGRAM_CELLS: usize = 16_384;
+pub(crate) const MAX_HISTOGRAM_CELLS: usize = 16_384;
 
 /// A parsed page.
 #[derive(Debug, Default)]
@@ -50,6 +52,8 @@ pub(super) struct Parsed {
     pub(super) dropped: Vec<(u32, EntryId)>,
     /// The samples that the filter adds up. Their results are among `series`.
     pub(super) sums: SumPlan,
+    /// The first series whose `instance` the relabelling of the tenant has changed.
+    pub(super) merging: Option<Merging>,
 }
 
 impl Parsed {
@@ -186,21 +190,26 @@ impl Reading<'_> {
         if self.exceeded == Some(PageError::SampleLimit) {
             // Nothing of the page will be stored, so its other samples are only counted and take no memory.
             let labels = attach(&sample.series, job, target, self.site_label)?;
-            self.parsed.counts.post_relabel += u32::from(labels.is_some_and(|labels| self.filtered(labels).is_ok()));
+            self.parsed.counts.post_relabel += u32::from(labels.is_some_and(|labels| self.filtered(&labels).is_ok()));
             return Ok(());
         }
         self.parsed.cost.add_sample(sample);
         self.parsed.push_numbers(sample, job.honor_timestamps);
         let Some(labels) = attach(&sample.series, job, target, self.site_label)? else { return Ok(()) };
-        let labels = match self.filtered(labels) {
-            Ok(labels) => labels,
+        self.note_process_start(sample, &labels);
+        let labels = match self.filtered(&labels) {
+            Ok(None) => labels,
+            Ok(Some(changed)) => {
+                self.note_relabelled(&labels, &changed);
+                changed
+            }
             Err(entry) => {
                 self.parsed.dropped.push((number, entry));
                 self.parsed.cost.samples += DROPPED_SAMPLE_BYTES;
                 return Ok(());
             }
         };
-        if let Some(result) = self.summed_labels(sample, &labels) {
+        if let Some(result) = self.result_of(sample, &labels) {
             return self.add_input(sample, number, labels, result);
         }
         self.parsed.counts.post_relabel += 1;
@@ -247,93 +256,31 @@ impl Reading<'_> {
         }
     }
 
-    /// The labels of a series after the relabelling of its tenant. The error is the entry that drops the series.
-    fn filtered(&self, labels: Labels) -> Result<Labels, EntryId> {
-        let Some(it) = self.filter else { return Ok(labels) };
+    /// The labels of a series, if the relabelling of its tenant changes them. The error is the entry that drops the series.
+    fn filtered(&self, labels: &Labels) -> Result<Option<Labels>, EntryId> {
+        let Some(it) = self.filter else { return Ok(None) };
         match it.filter.decide(labels.borrowed(), &it.context(&self.page.target.tenant)) {
-            Verdict::Keep => Ok(labels),
-            Verdict::Relabel(labels) => Ok(labels),
+            Verdict::Keep => Ok(None),
+            Verdict::Relabel(labels) => Ok(Some(labels)),
             Verdict::Drop(entry) => Err(entry),
         }
     }
 
-    /// The labels of the result to which a sample is added; `None` if the sample is stored as it is.
-    fn summed_labels(&mut self, sample: &Sample<'_>, labels: &Labels) -> Option<Labels> {
-        let it = self.filter?;
-        let Page { job, target, .. } = self.page;
-        // Each target has its own totals, so a result keeps the labels that tell its target from others.
-        let of_target = |name: &str| target.labels.get(name).or_else(|| job.external_labels.get(name));
-        let mut result: Option<LabelsBuilder> = None;
-        for entry in it.filter.sums_for(labels.borrowed(), &it.context(&target.tenant)) {
-            // A series with `user=""` has the labels of the result, and is an input like those with other values.
-            let is_removed = |name: &&String| {
-                ***name != *it.site_label
-                    && (labels.get(name) != of_target(name)
-                        || sample.series.names_label(name) && labels.get(name).is_none())
-            };
-            let mut removed = entry.without.iter().filter(is_removed).peekable();
-            // A total stays one when only the series without the label is left. Its own value would look like a spike.
-            if removed.peek().is_some() || self.earlier_sums.is_total(labels) {
-                self.sums.count_for(entry.id);
-                let result = result.get_or_insert_with(|| LabelsBuilder::from(labels));
-                for name in removed {
-                    result.set(name.as_str(), of_target(name).unwrap_or_default());
-                }
-            }
+    /// Keeps an example of a series that other targets may write, too.
+    fn note_relabelled(&mut self, before: &Labels, after: &Labels) {
+        let is_first = self.parsed.merging.is_none() && before.get(INSTANCE) != after.get(INSTANCE);
+        if let Some(it) = self.filter.filter(|_| is_first) {
+            self.parsed.merging = Some(Merging::new(it.filter.relabelling(), before, after));
         }
-        result.map(|result| result.build())
-    }
-
-    /// Whether a metric has the times of creation of an earlier family. The text format of Python's client gives these their own
-    /// family of gauges.
-    fn has_creation_times(&self, metric: &str) -> bool {
-        let Some(base) = metric.strip_suffix("_created") else { return false };
-        let is_cumulative = |at: &usize| {
-            matches!(
-                self.parsed.families[*at].1.metric_type,
-                MetricType::Counter | MetricType::Histogram | MetricType::Summary
-            )
-        };
-        [base, &format!("{base}_total")].into_iter().any(|name| self.families.get(name).is_some_and(is_cumulative))
-    }
-
-    /// Makes a sample an input of a result, unless samples of its kind can't be added.
-    fn add_input(&mut self, sample: &Sample<'_>, number: u32, labels: Labels, result: Labels) -> Result<(), PageError> {
-        let family = self.last_family.map(|at| &self.parsed.families[at]);
-        // The type belongs to the name on the page, which relabelling may have changed.
-        let scraped = sample.series.labels();
-        if self.has_creation_times(scraped.metric()) {
-            return Ok(());
-        }
-        let addition = Addition::of_metric(scraped.metric(), labels.get("quantile").is_some(), family);
-        let Some(addition) = addition else { return Ok(()) };
-        self.check_histogram(number)?;
-        sample.check_histogram().map_err(|error| PageError::Histogram(error.to_string()))?;
-        self.parsed.cost.samples += SUM_INPUT_BYTES;
-        if let Value::Histogram(histogram) = &sample.value {
-            self.parsed.cost.samples += histogram.size_bytes();
-        }
-        match self.sums.add(number, &labels, result.clone(), addition) {
-            Planned::NewResult => {
-                self.parsed.counts.post_relabel += 1;
-                self.parsed.cost.add_series(&result);
-                self.count_stored();
-            }
-            Planned::KnownResult => {}
-            Planned::Duplicate => {
-                self.parsed.counts.duplicates += 1;
-                self.parsed.repeated.get_or_insert(labels);
-            }
-        }
-        Ok(())
     }
 
     fn finish(self) -> Parsed {
         let mut parsed = self.parsed;
-        let (sums, colliding) = self.sums.finish(&mut parsed.series, parsed.values.len() as u32);
-        for sample in colliding {
+        let (sums, repeated) = self.sums.finish(&mut parsed.series, parsed.values.len() as u32);
+        for (labels, sample) in repeated {
             parsed.several.remove(&sample);
-            parsed.counts.post_relabel -= 1;
+            parsed.counts.duplicates += 1;
+            parsed.repeated.get_or_insert(labels);
         }
         Parsed { sums, ..parsed }
     }
@@ -400,7 +347,7 @@ impl Reading<'_> {
     }
 }
 
-fn cells(histogram: &Histogram) -> usize {
+pub(crate) fn cells(histogram: &Histogram) -> usize {
     let spans = histogram.positive_spans.len() + histogram.negative_spans.len();
     let buckets = histogram.positive_buckets.len() + histogram.negative_buckets.len();
     spans + buckets + histogram.custom_values.len()

@@ -1,4 +1,4 @@
-//! Adds up the inputs of a page. `docs/adr/0028-dropping-from-the-centre.md` has the reasons.
+//! Combines the inputs of a page. `docs/adr/0028-dropping-from-the-centre.md` has the reasons.
 //!
 //! A plain sum of counters would fall when one input vanishes or is reset, and `rate` would show a huge spike. So the scraper
 //! remembers the last value of each counter, and sends the sum of the increases. The shard adds that sum to a running total.
@@ -8,79 +8,141 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use foldhash::fast::RandomState;
-use model::{CounterReset, Histogram, Labels, NORMAL_NAN, Value};
+use model::{CounterReset, Histogram, Labels, NORMAL_NAN, Selector, Value};
 use row_writer::{IncreaseSamples, Numbers};
+use series_filter::Operation;
 
-use super::sum_plan::{SumPlan, key_of};
+use super::sum_plan::{SumPlan, SumResult};
 
 /// A vanished input is remembered for this long, or for this many intervals if that is longer.
 const MEMORY: Duration = Duration::from_secs(300);
 const MEMORY_INTERVALS: u32 = 4;
+/// A process is as new as its target if it has started at most this long before the discovery of the target, in ms.
+const DISCOVERY_DELAY_MS: i64 = 15_000;
 
 /// What the scraper remembers about the counters that it adds up for one target.
 ///
-/// Its times are *watched* times: each successful scrape adds one interval. So an outage of the target ages nothing.
+/// It counts time in valid pages, so an outage of the target ages nothing.
 #[derive(Debug, Default)]
 pub(super) struct Sums {
     counters: HashMap<u128, Counter, RandomState>,
-    /// The results that add increases, by their keys, each with the watched time of the last page that had it.
-    totals: HashMap<u128, Duration, RandomState>,
-    /// The watched time of the last page.
-    watched: Duration,
-    /// The watched time of the first page with the present settings; `None` until that page.
-    unchanged_since: Option<Duration>,
+    /// The number of the last page.
+    page: u32,
     /// The tick of the last page, in ms.
     last_tick_ms: Option<i64>,
+    /// If no scraper has had the target before: when it was discovered, in ms.
+    discovered_ms: Option<i64>,
+    /// Whether the inputs that had vanished before the first page would be forgotten by now.
+    is_past_takeover: bool,
+    /// The series whose settings have lately changed, each time with the number of the last page before the change.
+    changes: Vec<(Selector, u32)>,
+    /// Whether the last page had own results, and shared results.
+    pub(super) has_own_results: bool,
+    pub(super) has_shared_results: bool,
+    /// The part of the last page in the shared results, until it is taken.
+    pub(super) share: Option<Share>,
 }
 
 /// An input whose increases are added up.
 #[derive(Debug)]
 struct Counter {
     last_value: Value,
-    /// The watched time of the last page that had the input.
-    last_seen: Duration,
+    /// The number of the last page that had the input.
+    last_page: u32,
 }
 
-/// The values of a page, followed by those of its results.
+/// What the first value of an unknown counter counts for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FirstValue {
+    /// The counter is new, so its whole value is an increase.
+    Increase,
+    /// The counter may be an old one that had vanished when the scraper began to watch it. Only a value up to 1 counts: that is all
+    /// that a series with the id of a request ever has, and too little for a spike.
+    Doubtful,
+    /// The counter was there before the scraper watched it.
+    Baseline,
+}
+
+/// What one page adds to the results that its target shares with others.
 #[derive(Debug)]
-pub(super) struct Summed {
+pub(crate) struct Share {
+    pub(crate) results: Arc<[SumResult]>,
+    pub(crate) values: Vec<Value>,
+    /// The tick in ms since which the increases have accrued.
+    pub(crate) since_tick_ms: i64,
+}
+
+/// Some values, followed by those of results.
+#[derive(Debug)]
+pub(crate) struct Summed {
     values: Vec<f64>,
     histograms: Vec<Option<Arc<Histogram>>>,
     increases: IncreaseSamples,
 }
 
 impl Summed {
+    /// Appends results to the values of a page. The results from the position `first_increase` on are increases since a tick.
+    pub(crate) fn new(
+        page: &Numbers<'_>,
+        results: impl IntoIterator<Item = Value>,
+        first_increase: usize,
+        since_tick_ms: i64,
+    ) -> Self {
+        let increases = IncreaseSamples { first_sample: (page.values.len() + first_increase) as u32, since_tick_ms };
+        let (mut values, mut histograms) = (page.values.to_vec(), page.histograms.to_vec());
+        for result in results {
+            match result {
+                // A computed NaN must not have the bits of a staleness marker.
+                Value::Float(value) => values.push(if value.is_nan() { NORMAL_NAN } else { value }),
+                Value::Histogram(histogram) => {
+                    histograms.resize(values.len(), None);
+                    histograms.push(Some(histogram));
+                    values.push(0.0);
+                }
+            }
+        }
+        Self { values, histograms, increases }
+    }
+
     /// The numbers of the page with the results.
-    pub(super) fn extend<'a>(&'a self, numbers: Numbers<'a>) -> Numbers<'a> {
+    pub(crate) fn extend<'a>(&'a self, numbers: Numbers<'a>) -> Numbers<'a> {
         Numbers { values: &self.values, histograms: &self.histograms, increases: Some(self.increases), ..numbers }
     }
 }
 
 impl Sums {
-    /// Notes that other series may be inputs from now on. Such an input is unknown although it is not new.
-    pub(super) fn note_new_settings(&mut self) {
-        self.unchanged_since = None;
+    /// The sums of a target that no scraper has had before its discovery at a time in ms.
+    pub(super) fn of_new_target(discovered_ms: i64) -> Self {
+        Self { discovered_ms: Some(discovered_ms), ..Self::default() }
     }
 
-    /// Whether any series has lately been stored as a running total.
-    pub(super) fn has_totals(&self) -> bool {
-        !self.totals.is_empty()
+    /// Notes that some series may be inputs from now on. Such an input is unknown although it is not new.
+    pub(super) fn note_new_settings(&mut self, series: Selector) {
+        if self.page > 0 {
+            self.changes.retain(|(known, _)| *known != series);
+            self.changes.push((series, self.page));
+        }
     }
 
-    /// Whether a series has lately been stored as a running total.
-    pub(super) fn is_total(&self, labels: &Labels) -> bool {
-        self.has_totals() && self.totals.contains_key(&key_of(labels))
+    /// Notes a page without any line. A series that follows such a first page needs no baseline.
+    pub(super) fn note_empty_page(&mut self) {
+        self.page = self.page.max(1);
+    }
+
+    /// If the scraper has only lately begun to watch a series: the number of the last page before that.
+    pub(super) fn watched_after(&self, series: &Labels) -> Option<u32> {
+        let changes = self.changes.iter().filter(|(selector, _)| selector.matches(series));
+        changes.map(|(_, page)| *page).max().or((!self.is_past_takeover).then_some(0))
     }
 
     /// The memory of the counters, in bytes.
     pub(super) fn size_bytes(&self) -> usize {
         let of_value = |value: &Value| if let Value::Histogram(histogram) = value { histogram.size_bytes() } else { 0 };
         let of_histograms: usize = self.counters.values().map(|counter| of_value(&counter.last_value)).sum();
-        let of_totals = self.totals.capacity() * size_of::<(u128, Duration)>();
-        self.counters.capacity() * size_of::<(u128, Counter)>() + of_histograms + of_totals
+        self.counters.capacity() * size_of::<(u128, Counter)>() + of_histograms
     }
 
-    /// Computes the results of a valid page that was scraped for a tick in ms; `None` if the page has no results.
+    /// Computes the results of a valid page that was scraped for a tick in ms; `None` if the page has no own results.
     pub(super) fn add_up(
         &mut self,
         plan: &SumPlan,
@@ -88,59 +150,70 @@ impl Sums {
         tick_ms: i64,
         interval: Duration,
     ) -> Option<Summed> {
-        let memory = MEMORY.max(MEMORY_INTERVALS * interval);
-        self.watched += interval;
-        let now = self.watched;
-        // Before that time, an unknown input may be an old one that had vanished when the scraper began to watch.
-        let counts_first_values = now - *self.unchanged_since.get_or_insert(now) > memory;
+        let last_page = self.page;
+        self.page += 1;
         let since_tick_ms = self.last_tick_ms.replace(tick_ms).unwrap_or(tick_ms);
-        let mut results: Vec<Option<Value>> = vec![None; plan.result_count as usize];
+        // An edited monitor makes old processes look like new targets, so only a start time proves that all counters are new.
+        let discovered_ms = self.discovered_ms.take();
+        let is_new_process =
+            discovered_ms.zip(plan.process_start_ms).is_some_and(|(at, it)| it >= at - DISCOVERY_DELAY_MS);
+        let mut results: Vec<Option<Value>> = vec![None; plan.own.len() + plan.shared().len()];
         for input in &plan.inputs {
-            let sample = input.sample as usize;
+            let (sample, result) = (input.sample as usize, input.result as usize);
             let histogram = page.histograms.get(sample).cloned().flatten();
-            let value = histogram.map_or(Value::Float(page.values[sample]), Value::Histogram);
-            let term = match input.result >= plan.first_of_increases {
-                true => self.increase(input.key, value, counts_first_values),
-                false => value,
-            };
-            add_to(&mut results[input.result as usize], term);
-        }
-        self.counters.retain(|_, counter| now - counter.last_seen <= memory);
-        self.totals.extend(plan.total_keys.iter().map(|key| (*key, now)));
-        self.totals.retain(|_, last_seen| now - *last_seen <= memory);
-        if self.counters.len() < self.counters.capacity() / 4 {
-            self.counters.shrink_to_fit();
-            self.totals.shrink_to_fit();
-        }
-        if results.is_empty() {
-            return None;
-        }
-        let first_sample = page.values.len() as u32 + plan.first_of_increases;
-        let increases = IncreaseSamples { first_sample, since_tick_ms };
-        let mut summed = Summed { values: page.values.to_vec(), histograms: page.histograms.to_vec(), increases };
-        for result in results {
-            match result.expect("each result has an input") {
-                // A computed NaN must not have the bits of a staleness marker.
-                Value::Float(value) => summed.values.push(if value.is_nan() { NORMAL_NAN } else { value }),
-                Value::Histogram(histogram) => {
-                    summed.histograms.resize(summed.values.len(), None);
-                    summed.histograms.push(Some(histogram));
-                    summed.values.push(0.0);
-                }
+            let mut term = histogram.map_or(Value::Float(page.values[sample]), Value::Histogram);
+            let operation = plan.own.get(result).copied();
+            let operation = operation.unwrap_or_else(|| plan.shared()[result - plan.own.len()].operation);
+            if operation == Operation::Counter {
+                let first_value = match input.watched_after.filter(|_| !is_new_process) {
+                    None => FirstValue::Increase,
+                    Some(page) if page == last_page => FirstValue::Baseline,
+                    Some(_) => FirstValue::Doubtful,
+                };
+                term = self.increase(input.key, term, input.watched_after.unwrap_or(0), first_value);
+            }
+            match &mut results[result] {
+                Some(result) => combine(operation, result, term),
+                empty => *empty = Some(term),
             }
         }
-        Some(summed)
+        self.is_past_takeover |= discovered_ms.is_some();
+        self.forget_old(interval);
+        (self.has_own_results, self.has_shared_results) = (!plan.own.is_empty(), plan.shared.is_some());
+        let mut values = Vec::from_iter(results.into_iter().map(|it| it.expect("each result has an input")));
+        let shared = values.split_off(plan.own.len());
+        self.share = plan.shared.clone().map(|results| Share { results, values: shared, since_tick_ms });
+        let first_increase = plan.own.partition_point(|operation| *operation != Operation::Counter);
+        self.has_own_results.then(|| Summed::new(page, values, first_increase, since_tick_ms))
     }
 
-    /// The increase of a counter since the last page that had it.
-    fn increase(&mut self, key: u128, value: Value, counts_first_value: bool) -> Value {
-        if matches!(value, Value::Float(value) if !value.is_finite()) {
+    fn forget_old(&mut self, interval: Duration) {
+        let remembered = (MEMORY.div_duration_f64(interval) as u32).max(MEMORY_INTERVALS);
+        let oldest = self.page.saturating_sub(remembered);
+        self.counters.retain(|_, counter| counter.last_page >= oldest);
+        self.changes.retain(|(_, page)| *page >= oldest);
+        self.is_past_takeover |= oldest > 0;
+        if self.counters.len() < self.counters.capacity() / 4 {
+            self.counters.shrink_to_fit();
+        }
+    }
+
+    /// The increase of a counter since the last page that had it. A value from before the page `watched_after` does not count,
+    /// because the series may have been stored as it is since then.
+    fn increase(&mut self, key: u128, value: Value, watched_after: u32, first_value: FirstValue) -> Value {
+        let count = match &value {
+            Value::Float(value) => *value,
+            Value::Histogram(histogram) => histogram.count,
+        };
+        if !count.is_finite() {
             // The next finite value is compared with the last finite one.
-            self.counters.entry(key).and_modify(|counter| counter.last_seen = self.watched);
+            self.counters.entry(key).and_modify(|counter| counter.last_page = self.page);
             return Value::Float(0.0);
         }
-        let previous = self.counters.insert(key, Counter { last_value: value.clone(), last_seen: self.watched });
-        let previous = previous.map(|counter| counter.last_value).or((!counts_first_value).then(|| value.clone()));
+        let previous = self.counters.insert(key, Counter { last_value: value.clone(), last_page: self.page });
+        let previous = previous.filter(|counter| counter.last_page >= watched_after).map(|counter| counter.last_value);
+        let is_increase = first_value == FirstValue::Increase || first_value == FirstValue::Doubtful && count <= 1.0;
+        let previous = previous.or_else(|| (!is_increase).then(|| value.clone()));
         match (value, previous) {
             (Value::Float(value), Some(Value::Float(previous))) if value >= previous => Value::Float(value - previous),
             // The counter is new, or was reset. A negative sum of observations would make the total fall.
@@ -162,18 +235,27 @@ fn histogram_increase(value: &Histogram, previous: Option<Value>) -> Histogram {
     increase
 }
 
-/// Adds a term to a result. A term that does not fit the first one is left out: a histogram beside a float, or exponential
-/// buckets beside custom ones.
-fn add_to(result: &mut Option<Value>, term: Value) {
-    match (result, term) {
-        (Some(Value::Float(sum)), Value::Float(term)) => *sum += term,
-        (Some(Value::Histogram(sum)), Value::Histogram(term)) => {
+/// An increase of nothing, which has the kind of another increase.
+pub(crate) fn no_increase(like: &Value) -> Value {
+    match like {
+        Value::Float(_) => Value::Float(0.0),
+        Value::Histogram(histogram) => Value::Histogram(Arc::new(histogram_increase(histogram, Some(like.clone())))),
+    }
+}
+
+/// Combines a result with a further term. A term that does not fit is left out: a histogram beside a float, or exponential buckets
+/// beside custom ones.
+pub(crate) fn combine(operation: Operation, result: &mut Value, term: Value) {
+    match (operation, result, term) {
+        (Operation::Max, Value::Float(result), Value::Float(term)) => *result = result.max(term),
+        (Operation::Min, Value::Float(result), Value::Float(term)) => *result = result.min(term),
+        (_, Value::Float(sum), Value::Float(term)) => *sum += term,
+        (_, Value::Histogram(sum), Value::Histogram(term)) => {
             let sum = Arc::make_mut(sum);
             if sum.add(&term).is_ok() {
                 sum.compact(0);
             }
         }
-        (Some(_), _) => {}
-        (result @ None, term) => *result = Some(term),
+        _ => {}
     }
 }

@@ -9,7 +9,8 @@ use super::ScrapeLoop;
 use crate::fetch::ScrapeError;
 use crate::job::Job;
 use crate::page::{Counts, PageError};
-use crate::status::{FilteredSeries, Health, StoredRow, rejected_count};
+use crate::shared_sums::Member;
+use crate::status::{FilteredSeries, Health, Rejecter, StoredRow, rejected_count};
 
 /// The error of a target keeps this many bytes of its beginning, and as many of its end.
 const KEPT_ERROR_BYTES: usize = 1024;
@@ -55,8 +56,20 @@ impl ScrapeLoop {
             Some(_) => self.dropped_count.clear(),
         }
         let examples = &self.pages.examples;
-        let is_relabelled = !job.metric_relabel_rules.is_empty() || filter.is_some_and(|it| it.changes_labels());
-        status.rejected_samples.note_page(examples.repeated.as_ref(), examples.in_future.as_ref(), is_relabelled);
+        let is_relabelled = !job.metric_relabel_rules.is_empty();
+        let of_tenant = filter.filter(|it| it.changes_labels()).map(|it| it.relabelling());
+        status.rejected_samples.note_page(
+            examples.repeated.as_ref(),
+            examples.in_future.as_ref(),
+            is_relabelled,
+            of_tenant,
+        );
+        status.rejected_samples.set(Rejecter::SharedSums, self.sum_member.as_ref().and_then(Member::problem));
+        status.merging = self.pages.merging.clone().filter(|_| error.is_none());
+        status.unapplied_entry = self.shared.filters.fault().map(str::to_owned).or_else(|| self.pages.omission.clone());
+        if error.is_none() && status.unapplied_entry.is_some() {
+            self.shared.metrics.unapplied_entries.inc();
+        }
         drop(status);
         let metrics = &self.shared.metrics;
         metrics.delivery.duplicate_timestamp.inc_by(counts.duplicates.into());

@@ -5,6 +5,9 @@ use std::fmt::Display;
 
 use model::Labels;
 use proto::entry::RecordAnswer;
+use series_filter::Relabelling;
+
+use super::merging::advice;
 
 /// The labels of a series in a message are cut to this length.
 const MAX_SERIES_CHARS: usize = 200;
@@ -105,6 +108,8 @@ pub(crate) enum Rejecter {
     Part(u32),
     /// Shards have rejected samples of series that have several on the page.
     Separate,
+    /// The sums over this target and others are not stored whole.
+    SharedSums,
 }
 
 impl RejectedSamples {
@@ -113,10 +118,22 @@ impl RejectedSamples {
         self.0.values().next().map(String::as_str)
     }
 
-    /// Notes the samples that the scraper has dropped from a page, by one of their series.
-    pub(crate) fn note_page(&mut self, repeated: Option<&Labels>, in_future: Option<&Labels>, is_relabelled: bool) {
+    /// Notes the samples that the scraper has dropped from a page, by one of their series. `is_relabelled` is about the job.
+    pub(crate) fn note_page(
+        &mut self,
+        repeated: Option<&Labels>,
+        in_future: Option<&Labels>,
+        is_relabelled: bool,
+        of_tenant: Option<&Relabelling>,
+    ) {
         let when = if is_relabelled { " after metric_relabel_configs" } else { "" };
-        let repeated = repeated.map(|series| format!("the page repeats series{when}, such as {}", shown(series)));
+        let repeated = repeated.map(|series| match of_tenant {
+            Some(it) => {
+                let advice = advice(it, series.metric(), &it.dropped_labels);
+                format!("the page repeats series after relabelling; to add them up, {advice}. One is {}", shown(series))
+            }
+            None => format!("the page repeats series{when}, such as {}", shown(series)),
+        });
         self.set(Rejecter::Repeated, repeated);
         let in_future =
             in_future.map(|series| format!("timestamps are in the future, such as that of {}", shown(series)));

@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use membership::Cluster;
 use model::RingName;
 use parking_lot::Mutex;
-use proto::meta::{LeaseReply, LeaseRequest, LeaveRequest};
+use proto::meta::{Filters, LeaseReply, LeaseRequest, LeaveRequest};
 use stdx::Clock;
 use tokio::sync::watch;
 use transport::{ErrorKind, RpcError};
@@ -19,10 +19,14 @@ pub(crate) struct FakeCluster {
     state: watch::Sender<Arc<ClusterState>>,
     /// The membership version that each scraper last reported as applied.
     acting: Mutex<BTreeMap<String, u64>>,
+    /// When each membership version was first found settled.
+    settled_ms: Mutex<BTreeMap<u64, i64>>,
     clock: Clock,
     /// The number of refused series in the last request for a lease.
     pub(crate) refused_series: Mutex<u64>,
     pub(crate) behaviour: Mutex<Behaviour>,
+    /// The settings that drop and sum series.
+    pub(crate) filters: Mutex<Option<Filters>>,
 }
 
 /// How the cluster behaves.
@@ -40,9 +44,11 @@ impl FakeCluster {
         Self {
             state: watch::channel(Arc::new(state)).0,
             acting: Mutex::default(),
+            settled_ms: Mutex::default(),
             clock,
             refused_series: Mutex::default(),
             behaviour: Mutex::default(),
+            filters: Mutex::default(),
         }
     }
 
@@ -100,12 +106,15 @@ impl Cluster for FakeCluster {
             self.set(&request.name, member);
             self.acting.lock().insert(request.name, request.acting_epoch.unwrap());
             let epoch = self.state.borrow().scrapers.epoch();
-            let settled_epoch = Some(self.settled());
+            let settled = self.settled();
+            let settled_ms = *self.settled_ms.lock().entry(settled).or_insert(self.clock.wall_ms() + skew_ms);
             Ok(LeaseReply {
                 epoch,
                 lease_ms: 2_000,
                 wall_ms: self.clock.wall_ms() + skew_ms,
-                settled_epoch,
+                settled_epoch: Some(settled),
+                settled_ms,
+                filters: self.filters.lock().clone(),
                 ..LeaseReply::default()
             })
         }

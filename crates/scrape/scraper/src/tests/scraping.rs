@@ -4,6 +4,7 @@ mod losses;
 mod memory;
 mod reloads;
 mod successors;
+mod sums;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -88,6 +89,18 @@ impl World {
 
     /// Starts a scraper with these jobs and targets.
     fn scraper(&self, name: &str, jobs: Vec<Job>, groups: Vec<TargetGroup>) -> Node {
+        self.scraper_behind(self.cluster.clone(), self.shard.clone(), name, jobs, groups)
+    }
+
+    /// The same with other connections to meta and to the shard.
+    fn scraper_behind(
+        &self,
+        cluster: Arc<dyn membership::Cluster>,
+        sink: Arc<dyn row_writer::Sink>,
+        name: &str,
+        jobs: Vec<Job>,
+        groups: Vec<TargetGroup>,
+    ) -> Node {
         let registry = Registry::new();
         let tasks = self.tasks.child();
         let config = Config {
@@ -103,8 +116,8 @@ impl World {
             delay_buffer: stdx::ByteSize::mib(64),
         };
         let environment = Environment {
-            cluster: self.cluster.clone(),
-            sink: self.shard.clone(),
+            cluster,
+            sink,
             make_client: Arc::new(HttpClient::new),
             clock: self.clock.clone(),
             rng: Rng::from_seed(5),

@@ -88,7 +88,7 @@ impl ToJson for Shown {
 
 impl ToJson for CountedEntry {
     fn write(&self, json: &mut Json) {
-        let Entry { id, selector, without, reason, until } = &self.entry;
+        let Entry { id, selector, without, reason, until, .. } = &self.entry;
         json.object(|json| {
             json.member("id", id.to_string());
             json.member("selector", selector.to_string());
@@ -137,7 +137,14 @@ mod tests {
             (r#"logins{instance="a"}"#, None, false),
         ] {
             let without = Vec::from_iter(without.map(str::to_owned));
-            let entry = Entry { id: EntryId(1), selector: selector(text), without, reason: String::new(), until: None };
+            let entry = Entry {
+                id: EntryId(1),
+                selector: selector(text),
+                without,
+                operations: BTreeMap::new(),
+                reason: String::new(),
+                until: None,
+            };
             assert_eq!(stops(&entry, &explosion), expected, "{}", entry.description());
         }
     }

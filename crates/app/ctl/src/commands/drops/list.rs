@@ -1,12 +1,12 @@
 //! `ctl drop list`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
 use cluster_status::DroppedSeries;
 use model::{TenantId, Timestamp};
 use serde_json::json;
-use series_filter::EntryId;
+use series_filter::{Entry, EntryId};
 use tenant_settings::{Stored, StoredEntry};
 use yaml::Text;
 
@@ -27,11 +27,13 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
     let state = cluster.client.state();
     let now = Timestamp(cluster.clock.wall_ms());
     let entries = if only.is_some() { stored.drop_entries(only) } else { all_entries(stored) };
-    let mut table = Table::new(&["ID", "TENANT", "SELECTOR", "WITHOUT", "SERIES", "UNTIL", "ADDED BY", "REASON"]);
+    let mut table =
+        Table::new(&["ID", "TENANT", "SELECTOR", "WITHOUT", "OPERATIONS", "SERIES", "UNTIL", "ADDED BY", "REASON"]);
     let mut data = Vec::new();
     let mut warnings = Vec::new();
     for StoredEntry { source, tenant, written } in &entries {
-        let id = written.compile(tenant.as_ref()).id;
+        let Entry { id, operations, .. } = written.compile(tenant.as_ref());
+        let operations = BTreeMap::from_iter(operations.into_iter().map(|(metric, it)| (metric, it.as_str())));
         let has_expired = written.has_expired(now);
         let dropped = if has_expired { DroppedSeries::default() } else { DroppedSeries::of(id, &status) };
         let until = written.until.map(|time| time.print());
@@ -43,6 +45,7 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
             tenant.as_ref().map_or("(all)", TenantId::as_str).to_owned(),
             written.selector.parsed.to_string(),
             or_dash(written.without.join(",")),
+            or_dash(Vec::from_iter(operations.iter().map(|(metric, it)| format!("{metric}={it}"))).join(",")),
             dropped.total().to_string(),
             if has_expired { "expired".to_owned() } else { or_dash(until.clone().unwrap_or_default()) },
             author,
@@ -50,7 +53,8 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
         ]);
         data.push(json!({
             "id": id.to_string(), "tenant": tenant.as_ref().map(TenantId::as_str), "source": source.name(),
-            "selector": written.selector.text, "without": written.without, "scrapedSeries": dropped.scraped, "pushedSeries": dropped.pushed,
+            "selector": written.selector.text, "without": written.without, "operations": operations,
+            "scrapedSeries": dropped.scraped, "pushedSeries": dropped.pushed,
             "until": until, "hasExpired": has_expired, "addedBy": written.added_by,
             "addedAt": written.added_at.map(|time| time.print()), "reason": written.reason,
         }));
@@ -69,7 +73,6 @@ pub(super) async fn list(cluster: &Cluster, stored: &Stored, only: Option<&Tenan
         lines.push(format!("The metric_relabel_configs of all tenants together drop {relabelled} series."));
     }
     let lagging = LaggingRings::find(&state, &status);
-    // The relabelling of a tenant needs the same scrapers as its entries, so these warnings do not depend on entries.
     lines.extend(warnings.into_iter().chain(lagging.warnings()));
     let report = json!({
         "entries": data, "seriesDroppedByRelabelling": relabelled, "outdatedSites": lagging.outdated, "silentSites": lagging.silent,

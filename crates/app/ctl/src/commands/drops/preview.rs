@@ -1,36 +1,31 @@
 //! What `ctl drop add` shows before it asks.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
 
-use anyhow::{Context, Result};
-use futures::TryStreamExt;
-use model::{Labels, METRIC_NAME, Matcher, TenantId, TimeRange, Timestamp};
-use querier::Querier;
+use anyhow::{Context, Result, bail};
+use model::{TenantId, Timestamp};
 use serde_json::{Value, json};
-use series::{Budget, Consistency, Hints, Select};
-use series_filter::Entry;
+use series_filter::{Entry, Hazard};
 use shared_state::SharedState;
 use stdx::{Rng, error_chain};
 use tenant_settings::Time;
 use usage::{Owner, Usage};
 use yaml::Text;
 
+use super::matching::{MatchingSeries, MetricSum};
 use super::readers::{ReadingRule, last_query, load_rules, reading_rules};
 use super::rings::{LaggingRings, load_reports};
 use crate::cluster::Cluster;
 use crate::flags::{BucketChoice, Place};
 use crate::table::Table;
 
-/// The preview counts the series that have a sample in this time.
-const RECENT: Duration = Duration::from_secs(300);
-/// The text lists this many sites, and this many rules. The JSON has all.
+/// The text lists this many sites, metrics and rules. The JSON has all.
 const SHOWN_ROWS: usize = 20;
 
 /// The effects of an entry.
 pub(super) struct Preview {
     tenant: TenantId,
-    removed_labels: Vec<String>,
+    entry: Entry,
     series: MatchingSeries,
     rules: Vec<ReadingRule>,
     /// Why rules may be missing.
@@ -40,20 +35,6 @@ pub(super) struct Preview {
     /// Since when queries are counted.
     counted_since: Timestamp,
     lagging: LaggingRings,
-}
-
-/// The recent series that match an entry.
-#[derive(Default)]
-struct MatchingSeries {
-    /// Their number by the value of the label of sites, which may be empty.
-    by_site: BTreeMap<String, u64>,
-    metrics: BTreeSet<String>,
-    /// How many of them the entry leaves as they are.
-    staying: u64,
-    /// For a sum: the labels to sum away that targets have themselves.
-    target_labels: BTreeSet<String>,
-    /// For a sum: how many series remain of all.
-    remaining: u64,
 }
 
 impl Preview {
@@ -66,17 +47,19 @@ impl Preview {
         entry: &Entry,
     ) -> Result<Self> {
         let querier = cluster.querier(cluster.bucket(bucket).await?).await?;
-        let series = MatchingSeries::count(cluster, &querier, tenant, entry).await?;
         let status = load_reports(cluster).await?;
-        let rules = load_rules(place, &status, tenant).await;
-        let rules = rules.and_then(|groups| Ok((reading_rules(&groups, entry, &series.metrics)?, groups.warnings)));
         // An explosion may have stopped the rulers, and the command is needed most then.
+        let groups = load_rules(place, &status, tenant).await;
+        let all_rules = groups.iter().flat_map(|it| &it.groups).flat_map(|group| &group.rules);
+        let recorded = BTreeSet::from_iter(all_rules.filter(|rule| rule.alerting.is_none()).map(|rule| &*rule.name));
+        let series = MatchingSeries::count(cluster, &querier, tenant, entry, &recorded).await?;
+        let rules = groups.and_then(|groups| Ok((reading_rules(&groups, entry, &series)?, groups.warnings)));
         let (rules, rule_warnings) = rules.unwrap_or_else(|error| (Vec::new(), vec![error_chain(error.as_ref())]));
         let usage = Usage::new(Some(state.clone()), cluster.clock.clone(), Rng::from_entropy());
         let counts = usage.of(&Owner::One(tenant.clone())).await.context("read the usage of metrics")?;
         Ok(Self {
             tenant: tenant.clone(),
-            removed_labels: entry.without.clone(),
+            entry: entry.clone(),
             last_query: last_query(&counts, &series.metrics).map(|(time, metric)| (time, metric.to_owned())),
             counted_since: counts.since,
             lagging: LaggingRings::find(&cluster.client.state(), &status),
@@ -86,8 +69,30 @@ impl Preview {
         })
     }
 
+    /// Refuses a sum that needs a guess, or that changes rules unless that is accepted.
+    pub(super) fn check(&self, may_change_rules: bool) -> Result<()> {
+        let doubts = self.series.sums.iter().filter_map(|(metric, sum)| Some((metric, sum.operation.err()?)));
+        let doubts = Vec::from_iter(doubts.map(|(metric, doubt)| format!("{} {doubt}", metric.escape_debug())));
+        if !doubts.is_empty() {
+            bail!(
+                "{}. Choose counter, gauge, max or min for each of these metrics with --operation=METRIC=OPERATION, or leave it out of the selector",
+                listed(&doubts)
+            );
+        }
+        let changed = self.rules.iter().filter(|rule| rule.hazard.is_some() && !may_change_rules);
+        let changed = Vec::from_iter(changed.map(|rule| rule.name.escape_debug().to_string()));
+        if !changed.is_empty() {
+            bail!(
+                "the sum would change the results of these rules: {}. Rewrite them, or pass --change-rules",
+                listed(&changed)
+            );
+        }
+        Ok(())
+    }
+
     pub(super) fn text(&self) -> String {
         let mut lines = self.series_lines();
+        lines.extend(self.metric_lines());
         lines.extend(self.rule_lines());
         if !self.series.metrics.is_empty() {
             let last = match &self.last_query {
@@ -103,7 +108,7 @@ impl Preview {
     }
 
     fn series_lines(&self) -> Vec<String> {
-        let MatchingSeries { by_site, metrics, staying, target_labels, remaining } = &self.series;
+        let MatchingSeries { by_site, metrics, unscraped: staying, target_labels, .. } = &self.series;
         if by_site.is_empty() {
             return vec![format!("No series of tenant {} has matched in the last five minutes.", self.tenant)];
         }
@@ -122,15 +127,39 @@ impl Preview {
             counted(by_site.len(), "site"),
             self.tenant
         )];
-        if !self.removed_labels.is_empty() {
-            lines.push(format!("Without {}, {remaining} series will remain.", self.removed_labels.join(", ")));
+        if self.entry.is_sum() {
+            let (labels, remaining) = (self.entry.without.join(", "), self.series.remaining());
+            let each =
+                if self.entry.spans_targets() { ". Each scraper of these targets stores its own sums" } else { "" };
+            lines.push(format!("Without {labels}, {remaining} series will remain{each}."));
             lines.push(format!("Only scraped series are summed. Pushed and recorded series stay as they are, and {staying} of those match."));
         } else if *staying > 0 {
             lines.push(format!("{staying} of them will stay: no entry drops the results of rules, or the `up` and `scrape_*` of scrapers."));
         }
         if !target_labels.is_empty() {
             let names = Vec::from_iter(target_labels.iter().map(String::as_str)).join(", ");
-            lines.push(format!("Warning: series are summed within each target, and keep the target's own value of {names}. So more series may remain."));
+            lines.push(format!("Warning: series are summed within each target, and keep the target's own value of {names}. To sum over targets, add instance to --without."));
+        }
+        lines
+    }
+
+    /// Says how each metric is added up, those first that need a choice.
+    fn metric_lines(&self) -> Vec<String> {
+        let mut sums = Vec::from_iter(&self.series.sums);
+        sums.sort_by_key(|(_, sum)| (sum.operation.is_ok(), std::cmp::Reverse(sum.inputs)));
+        let mut table = Table::new(&["METRIC", "SERIES", "REMAINING", "OPERATION"]);
+        for (metric, MetricSum { operation, inputs, results, .. }) in sums.iter().take(SHOWN_ROWS) {
+            let operation = operation.map_or_else(|doubt| format!("choose one: it {doubt}"), |it| it.to_string());
+            table.row(vec![
+                metric.escape_debug().to_string(),
+                inputs.to_string(),
+                results.len().to_string(),
+                operation,
+            ]);
+        }
+        let mut lines = Vec::from_iter((!sums.is_empty()).then(|| table.to_text().trim_end().to_owned()));
+        if sums.len() > SHOWN_ROWS {
+            lines.push(format!("and {} more, which --output=json lists", sums.len() - SHOWN_ROWS));
         }
         lines
     }
@@ -142,9 +171,9 @@ impl Preview {
             _ => "These rules read the series:".to_owned(),
         }];
         let mut rules: Vec<&ReadingRule> = self.rules.iter().collect();
-        rules.sort_by_key(|rule| !rule.uses_removed_label);
-        for ReadingRule { group, name, uses_removed_label } in rules.into_iter().take(SHOWN_ROWS) {
-            let note = if *uses_removed_label { ", which uses a removed label" } else { "" };
+        rules.sort_by_key(|rule| rule.hazard.is_none());
+        for ReadingRule { group, name, hazard } in rules.into_iter().take(SHOWN_ROWS) {
+            let note = hazard.as_ref().map_or_else(String::new, |why| format!(", which is not safe: it {why}"));
             lines.push(format!("  {} in the group {group:?}{note}", name.escape_debug()));
         }
         if self.rules.len() > SHOWN_ROWS {
@@ -155,84 +184,33 @@ impl Preview {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let rule =
-            |it: &ReadingRule| json!({"group": it.group, "name": it.name, "usesRemovedLabel": it.uses_removed_label});
+        let rule = |ReadingRule { group, name, hazard }: &ReadingRule| {
+            let uses_label = hazard.as_ref().is_some_and(|it| *it != Hazard::ReadsTotal);
+            json!({"group": group, "name": name, "usesRemovedLabel": uses_label, "hazard": hazard.as_ref().map(Hazard::to_string)})
+        };
+        let metric = |MetricSum { operation, inputs, results, .. }: &MetricSum| {
+            let (operation, doubt) = (operation.ok().map(|it| it.as_str()), operation.err().map(|it| it.to_string()));
+            json!({"series": inputs, "remainingSeries": results.len(), "operation": operation, "doubt": doubt})
+        };
         let mut report = json!({
-            "series": self.series.total(), "seriesBySite": self.series.by_site, "remainingSeries": self.series.remaining,
+            "series": self.series.total(), "seriesBySite": self.series.by_site, "remainingSeries": self.series.remaining(),
             "rules": Vec::from_iter(self.rules.iter().map(rule)), "ruleWarnings": self.rule_warnings,
             "lastQuery": self.last_query.as_ref().map(|(time, _)| shown(*time)), "queriesCountedSince": shown(self.counted_since),
             "outdatedSites": self.lagging.outdated, "silentSites": self.lagging.silent,
         });
-        if !self.removed_labels.is_empty() {
-            report["unscrapedSeries"] = json!(self.series.staying);
+        if self.entry.is_sum() {
+            report["unscrapedSeries"] = json!(self.series.unscraped);
+            report["metrics"] =
+                json!(BTreeMap::from_iter(self.series.sums.iter().map(|(name, sum)| (name, metric(sum)))));
         }
         report
     }
 }
 
-impl MatchingSeries {
-    async fn count(cluster: &Cluster, querier: &Querier, tenant: &TenantId, entry: &Entry) -> Result<Self> {
-        let site_label = cluster.client.state().site_label();
-        let now = Timestamp(cluster.clock.wall_ms());
-        let range = TimeRange::inclusive(now.saturating_sub(RECENT), now);
-        let select = |pushed_only: bool| {
-            // Heads tell pushed series from scraped ones only while they read samples.
-            let hints = Hints { labels_only: !pushed_only, pushed_only, ..Hints::default() };
-            Select { matchers: entry.selector.0.clone(), range, hints }
-        };
-        let mut found = Self::default();
-        let mut pushed = HashSet::new();
-        visit(querier, tenant, select(true), |labels| _ = pushed.insert(labels.series_hash())).await?;
-        // The labels of `up` are those of its target, and a sum keeps them.
-        let mut of_targets: BTreeMap<String, BTreeSet<&str>> = BTreeMap::new();
-        if entry.is_sum() {
-            let up = Select { matchers: [Matcher::equal(METRIC_NAME, "up")].into(), ..select(false) };
-            let note_target = |labels: &Labels| {
-                let names = entry.without.iter().map(String::as_str).filter(|name| labels.get(name).is_some());
-                names.for_each(|name| _ = of_targets.entry(labels.value("job").to_owned()).or_default().insert(name));
-            };
-            visit(querier, tenant, up, note_target).await?;
-        }
-        let removed: Vec<&str> = entry.without.iter().map(String::as_str).collect();
-        let mut results = HashSet::new();
-        let count = |labels: &Labels| {
-            *found.by_site.entry(labels.value(site_label.as_str()).to_owned()).or_default() += 1;
-            found.metrics.insert(labels.metric().to_owned());
-            if pushed.contains(&labels.series_hash()) {
-                found.staying += u64::from(entry.is_sum());
-            } else if is_own_series(labels.metric()) {
-                found.staying += 1;
-            } else if entry.is_sum()
-                && (labels.get("quantile").is_none() || removed.iter().all(|name| labels.get(name).is_none()))
-            {
-                let kept = of_targets.get(labels.value("job")).into_iter().flatten();
-                found.target_labels.extend(kept.map(|name| (*name).to_owned()));
-                results.insert(labels.without(&removed).series_hash());
-            }
-        };
-        visit(querier, tenant, select(false), count).await?;
-        found.remaining = found.staying + results.len() as u64;
-        Ok(found)
-    }
-
-    fn total(&self) -> u64 {
-        self.by_site.values().sum()
-    }
-}
-
-async fn visit(querier: &Querier, tenant: &TenantId, select: Select, mut each: impl FnMut(&Labels)) -> Result<()> {
-    let unread = "look for the series that match";
-    let storage = querier.storage(tenant, Consistency::Strong);
-    let mut series = storage.select(select, &Budget::unlimited()).await.context(unread)?;
-    while let Some(batch) = series.try_next().await.context(unread)? {
-        batch.iter().for_each(|series| each(&series.labels));
-    }
-    Ok(())
-}
-
-/// Whether Ringwood writes the series of a metric itself, unless they are pushed. By convention, only recorded metrics have a colon.
-fn is_own_series(metric: &str) -> bool {
-    metric.contains(':') || ["ALERTS", "ALERTS_FOR_STATE"].contains(&metric) || record::REPORT_SERIES.contains(&metric)
+/// Lists the first items, and counts the others.
+fn listed(items: &[String]) -> String {
+    let (shown, others) = items.split_at(items.len().min(SHOWN_ROWS));
+    shown.join("; ") + &if others.is_empty() { String::new() } else { format!("; and {} more", others.len()) }
 }
 
 /// Writes `1 site` or `2 sites`.

@@ -8,10 +8,11 @@ use model::{METRIC_NAME, MatchOp, Matcher, TenantId, Timestamp};
 use peers::ApiClient;
 use promql::{Descend, Expr, ParseOptions};
 use proto::meta::StatusReply;
-use series_filter::Entry;
+use series_filter::{Entry, Hazard, find_hazard};
 use stdx::Clock;
 use usage::Counts;
 
+use super::matching::MatchingSeries;
 use crate::cluster::url_of;
 use crate::flags::Place;
 
@@ -20,8 +21,8 @@ use crate::flags::Place;
 pub(super) struct ReadingRule {
     pub(super) group: String,
     pub(super) name: String,
-    /// Whether the rule names a label that the entry sums away.
-    pub(super) uses_removed_label: bool,
+    /// Why a sum would change the results of the rule.
+    pub(super) hazard: Option<Hazard>,
 }
 
 /// The rules of a tenant. Only the HTTP API has them, so this asks the process at `--url`, or else a querier that meta knows.
@@ -37,30 +38,30 @@ pub(super) async fn load_rules(place: &Place, status: &StatusReply, tenant: &Ten
     api.rule_groups(address, tenant).await.with_context(|| address.to_owned())
 }
 
-/// The rules with a selector that can match series of an entry. `metrics` are the names of the series that match now.
-pub(super) fn reading_rules(
-    groups: &RuleGroups,
-    entry: &Entry,
-    metrics: &BTreeSet<String>,
-) -> Result<Vec<ReadingRule>> {
+/// The rules with a selector that can match series of an entry. `series` are those that match now.
+pub(super) fn reading_rules(groups: &RuleGroups, entry: &Entry, series: &MatchingSeries) -> Result<Vec<ReadingRule>> {
+    let sums = Vec::from_iter(series.sums.iter().filter_map(|(metric, sum)| Some((metric, sum.summing()?))));
+    let sums_of = |matchers: &[Matcher]| {
+        let read = sums.iter().filter(|(metric, _)| accepts(matchers, metric) && entry.selector.may_overlap(matchers));
+        read.map(|(_, summing)| summing).collect()
+    };
     let mut found = Vec::new();
     for (group, rule) in groups.groups.iter().flat_map(|group| group.rules.iter().map(move |rule| (group, rule))) {
         let expr =
             promql::parse(&rule.query, &ParseOptions::ALL).with_context(|| format!("read the rule {}", rule.name))?;
-        if reads(&expr, entry, metrics) {
-            let annotations = rule.alerting.iter().flat_map(|alerting| alerting.annotations.values());
-            let templates: Vec<&String> = rule.labels.values().chain(annotations).collect();
-            let is_used = |label: &String| names_label(&expr, label) || templates.iter().any(|it| has_field(it, label));
-            let uses_removed_label = entry.without.iter().any(is_used);
-            found.push(ReadingRule { group: group.name.clone(), name: rule.name.clone(), uses_removed_label });
+        if reads(&expr, entry, &series.metrics) {
+            let hazard = find_hazard(&expr, &sums_of);
+            found.push(ReadingRule { group: group.name.clone(), name: rule.name.clone(), hazard });
         }
     }
     Ok(found)
 }
 
+fn accepts(matchers: &[Matcher], metric: &str) -> bool {
+    matchers.iter().all(|it| it.name() != METRIC_NAME || it.matches(metric))
+}
+
 fn reads(expr: &Expr, entry: &Entry, metrics: &BTreeSet<String>) -> bool {
-    let accepts =
-        |matchers: &[Matcher], metric: &str| matchers.iter().all(|it| it.name() != METRIC_NAME || it.matches(metric));
     let names_metrics = entry.selector.0.iter().any(|it| it.name() == METRIC_NAME && it.op() == MatchOp::Equal);
     let mut is_read = false;
     expr.walk(&mut |node, _| {
@@ -72,26 +73,6 @@ fn reads(expr: &Expr, entry: &Entry, metrics: &BTreeSet<String>) -> bool {
         Descend::Into
     });
     is_read
-}
-
-/// Whether an expression has a label in a matcher, a grouping, the matching of an operator, or the argument of a function.
-fn names_label(expr: &Expr, label: &str) -> bool {
-    let text = expr.to_string();
-    // The printed form has each such label after a bracket, a comma and perhaps a space, or a quote.
-    text.match_indices(label).any(|(at, _)| {
-        let before = text[..at].trim_end_matches([' ', '"']);
-        let after = text[at + label.len()..].trim_start_matches('"');
-        let list_start = before.rfind(['{', '(']).map_or("", |at| &before[..at]);
-        let is_left_out = list_start.ends_with("without ") || list_start.ends_with("ignoring ");
-        before.ends_with(['{', '(', ',']) && after.starts_with(['=', '!', ',', ')']) && !is_left_out
-    })
-}
-
-/// Whether a template reads a label, as `{{ $labels.user }}` does.
-fn has_field(template: &str, label: &str) -> bool {
-    let is_whole = |rest: &str| !rest.starts_with(|next: char| next.is_alphanumeric() || next == '_');
-    let field = format!("abels.{label}");
-    template.split(&field).skip(1).any(is_whole) || template.contains(&format!("abels \"{label}\""))
 }
 
 /// The time of the last query of one of some metrics, with the name of that metric.
@@ -127,32 +108,11 @@ mod tests {
                 id: series_filter::EntryId(1),
                 selector,
                 without: Vec::new(),
+                operations: Default::default(),
                 reason: String::new(),
                 until: None,
             };
             assert_eq!(reads(&parse(query), &entry, &metrics), expected, "{query}");
         }
-    }
-
-    #[test]
-    fn the_uses_of_a_label_are_found() {
-        for query in [
-            r#"a{user!=""}"#,
-            "sum by (job, user) (a)",
-            "a * on (user) b",
-            r#"label_replace(a, "x", "$1", "user", "(.*)")"#,
-        ] {
-            assert!(names_label(&parse(query), "user"), "{query}");
-        }
-        for query in [
-            r#"a{mode="user"}"#,
-            "sum by (user_id) (a)",
-            "sum without (pod, user) (a)",
-            "a / ignoring (user) b",
-            "user_logins",
-        ] {
-            assert!(!names_label(&parse(query), "user"), "{query}");
-        }
-        assert!(has_field("{{ $labels.user }} fails", "user") && !has_field("{{ $labels.user_id }}", "user"));
     }
 }

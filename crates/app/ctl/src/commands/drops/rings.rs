@@ -15,7 +15,7 @@ const MAX_NAMED_RINGS: usize = 20;
 /// The rings whose scrapers go on as before when the entries change.
 #[derive(Debug, Default)]
 pub(super) struct LaggingRings {
-    /// The rings with scrapers of a release that knows no entries.
+    /// The rings with scrapers of a release that does not know all kinds of entries.
     pub(super) outdated: BTreeSet<String>,
     /// The other rings that have no scraper in contact.
     pub(super) silent: BTreeSet<String>,
@@ -48,7 +48,7 @@ impl LaggingRings {
     /// A line for each kind of ring that there is.
     pub(super) fn warnings(&self) -> Vec<String> {
         let kinds = [
-            (&self.outdated, "run an earlier release, and send all series until they are upgraded"),
+            (&self.outdated, "run an earlier release, and ignore the entries that name instance or choose operations"),
             (&self.silent, "are not in contact, and learn of changes when they return. Their backlog is not changed"),
         ];
         let warning = |(rings, why): (&BTreeSet<String>, &str)| {

@@ -6,6 +6,7 @@ use super::filters::filter;
 use super::*;
 
 const SETTINGS: &str = "drop_series: [{selector: '{job=\"j\"}', without: [user]}]";
+const RESULT: &str = "c_total{instance=\"i\", job=\"j\", user=\"<sum>\"}";
 /// A scraper remembers a vanished input for this many scrapes.
 const REMEMBERED: usize = 20;
 
@@ -15,42 +16,70 @@ fn summing() -> Bench {
     bench
 }
 
-#[tokio::test]
-async fn each_type_is_added_up_in_its_own_way() {
-    let mut bench = summing();
-    let page = |[x, y]: [u32; 2]| {
-        let lines =
-            |name: &str, more: &str| format!("{name}{{user=\"x\"{more}}} {x}\n{name}{{user=\"y\"{more}}} {y}\n");
-        [
-            "# TYPE c counter\n".to_owned() + &lines("c", ""),
-            "# TYPE g_total gauge\n".to_owned() + &lines("g_total", ""),
-            "# TYPE h histogram\n".to_owned() + &lines("h_bucket", ",le=\"+Inf\"") + &lines("h_sum", ""),
-            "# TYPE s summary\n".to_owned() + &lines("s", ",quantile=\"0.5\"") + &lines("s_count", ""),
-            lines("untyped_total", "") + &lines("untyped", "") + "other_total 1000\n",
-        ]
-        .concat()
-    };
-    assert_eq!(bench.scrape(&page([10, 20])).await.counts.post_relabel, 8);
-    assert_eq!(bench.scrape(&page([11, 22])).await.way, "skimmed");
-    for counter in ["c", "h_bucket{le=\"+Inf\"}", "h_sum", "s_count", "untyped_total"] {
-        assert_eq!(bench.value(counter), Some(3.0), "{counter}");
-    }
-    assert_eq!(["g_total", "untyped", "other_total"].map(|it| bench.value(it)), [33.0, 33.0, 1000.0].map(Some));
-    assert_eq!(bench.series().len(), 8, "quantiles are dropped: {:?}", bench.series());
-    assert_eq!(Vec::from_iter(bench.pages.filtered_series.values()), [&16]);
+/// The newest value of the result for a metric, which may have one more label.
+fn result(bench: &Bench, metric: &str) -> Option<f64> {
+    let (name, more) = metric.split_once('{').unwrap_or((metric, ""));
+    bench.value(&format!("{name}{{user=\"<sum>\",{more}"))
+}
+
+/// A page with the counter `c_total` for some users.
+fn counters(values: &[(&str, u32)]) -> String {
+    let lines = values.iter().map(|(user, value)| format!("c_total{{user=\"{user}\"}} {value}\n"));
+    "# TYPE c_total counter\n".to_owned() + &lines.collect::<String>()
+}
+
+fn page_of_all_types([x, y]: [u32; 2]) -> String {
+    let lines = |name: &str, more: &str| format!("{name}{{user=\"x\"{more}}} {x}\n{name}{{user=\"y\"{more}}} {y}\n");
+    [
+        "# TYPE c counter\n".to_owned() + &lines("c", ""),
+        "# TYPE c_created gauge\n".to_owned() + &lines("c_created", ""),
+        "# TYPE g_total gauge\n".to_owned() + &lines("g_total", ""),
+        "# TYPE h histogram\n".to_owned() + &lines("h_bucket", ",le=\"+Inf\"") + &lines("h_sum", ""),
+        "# TYPE s summary\n".to_owned() + &lines("s", ",quantile=\"0.5\"") + &lines("s_count", ""),
+        "# TYPE s_max gauge\n".to_owned() + &lines("s_max", ""),
+        lines("untyped_total", "") + "other_total 1000\n",
+    ]
+    .concat()
 }
 
 #[tokio::test]
-async fn a_series_with_the_labels_of_the_result_is_an_input() {
+async fn each_type_is_added_up_in_its_own_way_and_nothing_is_guessed() {
+    let mut bench = summing();
+    assert_eq!(bench.scrape(&page_of_all_types([10, 20])).await.counts.post_relabel, 13);
+    assert_eq!(bench.scrape(&page_of_all_types([11, 22])).await.way, "skimmed");
+    for counter in ["c", "h_bucket{le=\"+Inf\"}", "h_sum", "s_count"] {
+        assert_eq!(result(&bench, counter), Some(3.0), "{counter}");
+    }
+    assert_eq!(["g_total", "c_created"].map(|it| result(&bench, it)), [33.0, 11.0].map(Some));
+    for unchanged in ["s{quantile=\"0.5\",user=\"y\"}", "s_max{user=\"y\"}", "untyped_total{user=\"y\"}"] {
+        assert_eq!(bench.value(unchanged), Some(22.0), "{unchanged}");
+    }
+    assert_eq!(Vec::from_iter(bench.pages.filtered_series.values()), [&12]);
+    let omission = bench.pages.omission.unwrap();
+    assert!(omission.ends_with("needs an operation for s, which has quantiles, which can't be added up"), "{omission}");
+}
+
+#[tokio::test]
+async fn an_entry_chooses_the_operation_of_a_metric() {
+    let mut bench = Bench::new(Job::new("j"));
+    let operations = "operations: {s: min, s_max: max, untyped_total: counter, c: gauge}";
+    bench.pages.set_filter(filter(&SETTINGS.replace("[user]", &format!("[user], {operations}")), 0));
+    bench.scrape(&page_of_all_types([10, 20])).await;
+    bench.scrape(&page_of_all_types([11, 22])).await;
+    let stored = ["s{quantile=\"0.5\"}", "s_max", "untyped_total", "c"].map(|it| result(&bench, it));
+    assert_eq!((stored, bench.pages.omission), ([11.0, 22.0, 3.0, 33.0].map(Some), None));
+}
+
+#[tokio::test]
+async fn a_series_without_the_label_keeps_its_own_value_through_a_rollback() {
     for plain in ["c_total{user=\"\"}", "c_total"] {
         let mut bench = summing();
-        bench.scrape(&format!("{plain} 1000\nc_total{{user=\"x\"}} 5\n")).await;
-        let scraped = bench.scrape(&format!("{plain} 1001\nc_total{{user=\"x\"}} 7\n")).await;
-        assert_eq!((bench.value("c_total"), scraped.counts.post_relabel, scraped.counts.duplicates), (Some(3.0), 1, 0));
-        for step in 1..=2 * REMEMBERED {
-            bench.scrape(&format!("{plain} {}\nother_{} 1\n", 1001 + step, step % 2)).await;
-            assert_eq!(bench.value("c_total"), Some(3.0 + step as f64), "the only input is still an input");
+        for (own, of_user) in [(1000, 5), (1001, 7)] {
+            bench.scrape(&format!("{}{plain} {own}\n", counters(&[("x", of_user)]))).await;
         }
+        assert_eq!((bench.value("c_total"), result(&bench, "c_total")), (Some(1001.0), Some(2.0)));
+        bench.scrape(&format!("{}{plain} 3\n", counters(&[]))).await;
+        assert_eq!((bench.value("c_total"), result(&bench, "c_total")), (Some(3.0), None));
     }
 }
 
@@ -59,24 +88,8 @@ async fn a_result_keeps_the_labels_of_its_target() {
     let mut bench = Bench::new(Job { honor_labels: true, ..Job::new("j") });
     bench.target.labels = Labels::from_pairs([("instance", "i"), ("job", "j"), ("user", "own")]);
     bench.pages.set_filter(filter(SETTINGS, 0));
-    bench.scrape("plain_total 1000\ng{user=\"x\"} 1\ng{user=\"y\"} 2\n").await;
-    let stored = ["plain_total", "g"]
-        .map(|name| bench.shard.newest(&format!("{name}{{instance=\"i\", job=\"j\", user=\"own\"}}")));
-    assert_eq!(stored, [Some(1000.0), Some(3.0)]);
-}
-
-#[tokio::test]
-async fn times_of_creation_are_dropped_also_as_a_family_of_gauges() {
-    let mut bench = summing();
-    let gauge = |name: &str| format!("# TYPE {name} gauge\n{name}{{user=\"x\"}} 17\n");
-    bench
-        .scrape(&format!(
-            "# TYPE c_total counter\nc_total{{user=\"x\"}} 1\n{}{}",
-            gauge("c_created"),
-            gauge("orders_created")
-        ))
-        .await;
-    assert_eq!(["c_created", "orders_created"].map(|name| bench.value(name)), [None, Some(17.0)]);
+    bench.scrape("plain_total 1000\n# TYPE g gauge\ng{user=\"x\"} 1\ng{user=\"y\"} 2\n").await;
+    assert_eq!([bench.value("plain_total{user=\"own\"}"), result(&bench, "g")], [Some(1000.0), Some(3.0)]);
 }
 
 #[tokio::test]
@@ -88,7 +101,7 @@ async fn timestamps_and_exemplars_of_inputs_are_left_out_and_a_value_that_is_no_
         let scraped = bench.scrape(&page).await;
         assert!(scraped.records.iter().all(|(it, _)| it.exemplars.is_empty() && it.timed_slots.is_empty()));
     }
-    assert_eq!(bench.shard.read()["c_total{instance=\"i\", job=\"j\"}"].last(), Some(&(bench.tick, Some(4.0))));
+    assert_eq!(bench.shard.read()[RESULT].last(), Some(&(bench.tick, Some(4.0))));
 }
 
 #[tokio::test]
@@ -107,19 +120,52 @@ async fn native_histograms_are_totals_of_increases() {
         let inputs = String::from_iter(["x", "y"].iter().zip(counts).map(|(user, count)| histogram(user, *count)));
         let scraped = bench.scrape(&format!("# TYPE h histogram\n{inputs}")).await;
         assert_eq!((scraped.error, scraped.records[0].0.histogram_slots.len()), (None, 1));
-        assert_eq!(bench.value("h"), Some(total));
+        assert_eq!(result(&bench, "h"), Some(total));
     }
 }
 
 #[tokio::test]
-async fn the_first_value_of_an_input_counts_once_the_target_was_watched_for_five_minutes() {
+async fn after_a_takeover_only_small_first_values_count_for_five_minutes() {
     let mut bench = summing();
-    let mut page = "c_total{user=\"old\"} 1\n".to_owned();
+    let mut page = counters(&[("old", 1)]);
     for user in 0..REMEMBERED + 3 {
-        writeln!(page, "c_total{{user=\"{user}\"}} 100").unwrap();
+        writeln!(page, "c_total{{user=\"{user}\"}} 1000\nc_total{{user=\"once {user}\"}} 1").unwrap();
         bench.scrape(&page).await;
     }
-    assert_eq!(bench.value("c_total"), Some(200.0));
+    assert_eq!(result(&bench, "c_total"), Some(2000.0 + (REMEMBERED + 2) as f64));
+}
+
+#[tokio::test]
+async fn the_first_page_of_a_new_target_counts_only_if_its_process_is_new() {
+    for (age_seconds, expected) in [(5, 170.0), (3600, 70.0)] {
+        let mut bench = Bench::new(Job::new("j"));
+        bench.pages = Pages::of_new_target(bench.tick);
+        bench.pages.set_filter(filter(SETTINGS, 0));
+        let start = format!("process_start_time_seconds {}\n", bench.tick / 1000 - age_seconds);
+        bench.scrape(&(counters(&[("x", 100)]) + &start)).await;
+        bench.scrape(&(counters(&[("x", 100), ("y", 70)]) + &start)).await;
+        assert_eq!(result(&bench, "c_total"), Some(expected));
+    }
+}
+
+#[tokio::test]
+async fn a_changed_entry_affects_only_the_series_that_it_matches() {
+    let mut bench = Bench::new(Job::new("j"));
+    bench.pages = Pages::of_new_target(bench.tick);
+    let with = |entry: &str| SETTINGS.replace("}]", &format!("}}, {entry}]"));
+    let steps = [
+        (with("{selector: '{user=\"hidden\"}'}"), &[("x", 100), ("hidden", 5000)][..], 0.0_f64),
+        (SETTINGS.to_owned(), &[("x", 101), ("hidden", 5001), ("y", 10)], 11.0),
+        (with("{selector: other}"), &[("x", 101), ("hidden", 5002), ("y", 10), ("z", 20)], 32.0),
+        // While the entry is away, the increases are in the series themselves.
+        ("drop_series: [{selector: other}]".to_owned(), &[("x", 200)], f64::NAN),
+        (SETTINGS.to_owned(), &[("x", 300)], 32.0),
+    ];
+    for (settings, page, total) in steps {
+        bench.pages.set_filter(filter(&settings, 0));
+        bench.scrape(&counters(page)).await;
+        assert_eq!(result(&bench, "c_total"), Some(total).filter(|it| !it.is_nan()), "{settings}");
+    }
 }
 
 /// The counters of a target, which are the model for what is stored.
@@ -153,8 +199,8 @@ impl Counters {
     fn page(&self) -> String {
         let shown =
             self.values.iter().zip(&self.hidden_for).enumerate().filter(|(_, (_, hidden_for))| **hidden_for == 0);
-        shown.map(|(user, (value, _))| format!("c_total{{user=\"{user}\"}} {value}\n")).collect::<String>()
-            + "other 1\n"
+        let lines = shown.map(|(user, (value, _))| format!("c_total{{user=\"{user}\"}} {value}\n"));
+        counters(&[]) + &lines.collect::<String>() + "other 1\n"
     }
 }
 
@@ -163,7 +209,7 @@ const INPUTS: usize = 6;
 
 /// What `increase` finds in the stored samples of the result.
 fn stored_increase(bench: &Bench) -> f64 {
-    let stored = bench.shard.read().remove("c_total{instance=\"i\", job=\"j\"}").unwrap_or_default();
+    let stored = bench.shard.read().remove(RESULT).unwrap_or_default();
     let values: Vec<f64> = stored.into_iter().filter_map(|(_, value)| value).collect();
     values.windows(2).map(|pair| if pair[1] < pair[0] { pair[1] } else { pair[1] - pair[0] }).sum()
 }
