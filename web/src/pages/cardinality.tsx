@@ -15,6 +15,7 @@ import { useParameter } from "../state/location.ts";
 import { AtRest } from "../storage/at-rest.tsx";
 import { Drops } from "../storage/drops.tsx";
 import { LastUse } from "../storage/last-use.tsx";
+import { SumsOverPods } from "../storage/sums.tsx";
 import { readUses, type Usage } from "../storage/usage.ts";
 import { bytes, count, whole } from "../text/number.ts";
 import { labelName, quote, withMatcher } from "../text/series.ts";
@@ -134,6 +135,7 @@ export default function CardinalityPage() {
             {table("Values of each label", data.labelValueCountByLabelName, before?.labelValueCountByLabelName, "Label")}
             {table("Memory of each label", data.memoryInBytesByLabelName, before?.memoryInBytesByLabelName, "Label")}
           </div>
+          {!date && <SumsOverPods metrics={data.seriesCountByMetricName.map(({ name }) => name)} selector={selected} />}
         </>
       )}
       {/* These figures are those of all series and days. */}
