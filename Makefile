@@ -8,7 +8,7 @@ include tests/support/tools/parts.mk
 
 .PHONY: help build binary-to-run run dist kubernetes containers cluster cluster-down test test-crate test-slow build-packages test-packages packages web-packages deny lint lint-scripts \
 	test-binaries kubernetes-short tools test-neon dashboards dashboard-packages dashboard-picture test-dashboards screenshots release \
-	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-explosion bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs chaos careless overload many-clusters site-rules two-centres upgrade figures year
+	bench bench-fleet bench-memory bench-storage bench-history bench-tenants bench-explosion bench-sums bench-access bench-kubernetes bench-push bench-query bench-rules fuzz fuzz-monitors fuzz-promql compare-api compare-pushes corpus promqltest-cluster sim sim-one sim-rules sim-lasting sim-scale sim-bugs chaos careless overload many-clusters site-rules two-centres upgrade figures year
 
 # A line `##@ Title` begins a section, and a target with a comment `## Text` is listed in it.
 help:
@@ -375,6 +375,9 @@ bench-tenants: bench-programs ## Measure the latencies of a quiet tenant while a
 
 bench-explosion: bench-programs ## Let a label explode at one of ten sites, under memory limits, and check that the others lose nothing: make bench-explosion WITH=--exploding-series=2000000.
 	$(BENCH) explosion $(WITH)
+
+bench-sums: bench-programs $(TOOLS)/vmagent ## Compare an entry that sums over 200 pods with all series, and with vmagent's stream aggregation: make bench-sums WITH=--pods=1000.
+	$(BENCH) sums --vmagent=$(TOOLS)/vmagent $(WITH)
 
 bench-access: bench-programs ## Measure the time that access control adds to a request.
 	$(BENCH) access

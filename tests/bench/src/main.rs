@@ -12,6 +12,7 @@ mod query;
 mod recovery;
 mod rules;
 mod storage;
+mod sums;
 mod tenants;
 mod training;
 
@@ -50,6 +51,7 @@ enum Benchmark {
     Kubernetes(kubernetes::Flags),
     Recovery(recovery::Flags),
     Explosion(explosion::Flags),
+    Sums(sums::Flags),
     /// Runs edge sites with synthetic targets and rules for a minute, so that an instrumented binary writes their profile.
     Training,
 }
@@ -74,6 +76,7 @@ fn main() -> ExitCode {
         Benchmark::Kubernetes(flags) => one_thread(Box::pin(kubernetes::run(programs, flags))),
         Benchmark::Recovery(flags) => all_cores(Box::pin(recovery::run(programs, flags))),
         Benchmark::Explosion(flags) => one_thread(Box::pin(explosion::run(programs, flags))),
+        Benchmark::Sums(flags) => one_thread(Box::pin(sums::run(programs, flags))),
         Benchmark::Training => one_thread(Box::pin(training::run(programs))),
     };
     match outcome {
