@@ -44,7 +44,7 @@ export function SumsOverPods({ metrics, selector }: { metrics: string[]; selecto
     <section>
       <h2>Without pod and instance</h2>
       <p class="quiet">
-        <code>ringwood ctl drop add METRIC --without=pod,instance</code> stores the totals of a scraped metric instead of a series for each pod.
+        An entry that you add with <code>--without=pod,instance</code> stores the totals of a scraped metric instead of a series for each pod.
       </p>
       <Failure error={error} again={again} />
       <Remarks warnings={answer?.warnings} />

@@ -66,6 +66,19 @@ test("the total of cardinality has no series of other tenants", () =>
     await sees(page, "7 series in the last three hours");
   }));
 
+test("cardinality shows what a sum over pods would leave, and which rules it would change", () =>
+  open("cardinality?match=node_load1", async (page) => {
+    const cells = page.getByRole("table", { name: "Without pod and instance" }).locator("td");
+    await cells.first().waitFor();
+    assert.deepEqual(await cells.allTextContents(), ["node_load1", "1", "1", "gauge", "all are safe"]);
+
+    const unsafeRules = [{ name: "HighLoad", reason: "applies avg before it aggregates instance away" }];
+    await answer(page, "sums", () => [{ metric: "node_load1", operation: "gauge", doubt: null, unsafeRules }]);
+    await page.reload();
+    await page.getByText("1 rule would change").click();
+    await sees(page, "HighLoad applies avg before it aggregates instance away.");
+  }));
+
 test("no click makes a selector that names its metric twice", () =>
   open("cardinality?match=up", async (page) => {
     const row = (table, text) => page.getByRole("table", { name: table }).getByRole("row").filter({ hasText: text });

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use cluster_state::ClusterState;
@@ -35,6 +36,8 @@ pub(crate) struct Filters {
     /// The last message of meta.
     message: watch::Sender<meta::Filters>,
     compiled: RwLock<Compiled>,
+    /// Whether the last reply of meta had settings that are damaged.
+    is_reply_damaged: AtomicBool,
     /// The sums of all [`DroppedCount`]s.
     dropped: Mutex<SeriesByEntry>,
 }
@@ -43,7 +46,7 @@ pub(crate) struct Filters {
 struct Compiled {
     tenants: Tenants,
     site_label: Arc<str>,
-    fault: Option<&'static str>,
+    has_invalid_entries: bool,
 }
 
 /// The filter for the pages of one target, at the time of one scrape.
@@ -88,7 +91,10 @@ pub(crate) fn changed_series(
 impl Filters {
     /// Why the scraper does not apply all entries that meta has sent.
     pub(crate) fn fault(&self) -> Option<&'static str> {
-        self.compiled.read().fault
+        if self.is_reply_damaged.load(Ordering::Relaxed) {
+            return Some("the scraper can't read the settings that the cluster has sent");
+        }
+        self.compiled.read().has_invalid_entries.then_some("the release of the scraper rejects an entry")
     }
 
     /// The filter of a tenant; `None` if the tenant has no such settings.
@@ -102,17 +108,14 @@ impl Filters {
         SiteLabel::new(&self.compiled.read().site_label)
     }
 
-    /// Replaces the filters. Returns false, and keeps the known filters, if the message is damaged.
+    /// Replaces the filters. Returns false, without any change, if the message is damaged.
     fn replace(&self, message: meta::Filters) -> bool {
-        let Some(stored) = Stored::from_scraper_documents(&message.documents) else {
-            self.compiled.write().fault = Some("the scraper can't read the settings that the cluster has sent");
-            return false;
-        };
-        let fault = stored.has_invalid_entries().then_some("the release of the scraper rejects an entry");
+        let Some(stored) = Stored::from_scraper_documents(&message.documents) else { return false };
+        let has_invalid_entries = stored.has_invalid_entries();
         let tenants = Tenants::default();
         tenants.set(&stored);
         let mut compiled = self.compiled.write();
-        *compiled = Compiled { tenants, site_label: message.site_label.as_str().into(), fault };
+        *compiled = Compiled { tenants, site_label: message.site_label.as_str().into(), has_invalid_entries };
         // The lock is still held, so that the digest is that of the compiled filters also when two replies arrive at once.
         self.message.send_replace(message);
         true
@@ -138,7 +141,6 @@ impl FilterFile {
             read => read?,
         };
         if !meta::Filters::decode(&bytes[..]).is_ok_and(|message| filters.replace(message)) {
-            filters.compiled.write().fault = None;
             tracing::warn!(path = %path.display(), "the file is damaged, so no series is dropped until the cluster answers");
         }
         Ok(())
@@ -172,12 +174,14 @@ impl Cluster for FilteringCluster {
         Box::pin(async move {
             let mut reply = self.cluster.lease(request, limit).await?;
             // This precedes the effects of the lease, so that a new scraper has the filters before its first scrape.
-            if let Some(message) = reply.filters.take().filter(|message| message.digest != self.filters.digest()) {
-                match self.filters.replace(message) {
-                    true => tracing::info!("the settings that drop series have changed"),
-                    false => tracing::warn!("meta has sent damaged settings that drop series; the known ones stay"),
-                }
+            let changed = reply.filters.take().filter(|message| message.digest != self.filters.digest());
+            let is_replaced = changed.map(|message| self.filters.replace(message));
+            match is_replaced {
+                Some(true) => tracing::info!("the settings that drop series have changed"),
+                Some(false) => tracing::warn!("meta has sent damaged settings that drop series; the known ones stay"),
+                None => {}
             }
+            self.filters.is_reply_damaged.store(is_replaced == Some(false), Ordering::Relaxed);
             Ok(reply)
         })
     }

@@ -5,17 +5,17 @@ use std::sync::Arc;
 use axum::extract::State;
 use axum::response::Response;
 use model::{Matcher, Metadata};
-use series::QueryError;
 
 use crate::answer::success;
 use crate::app::App;
-use crate::backend::{MetadataByMetric, Scope, TargetMetadata};
+use crate::backend::{MetadataByMetric, TargetMetadata};
 use crate::caller::{Caller, charge_matchers};
 use crate::description::{Origin, Parameter};
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::Params;
 use crate::restriction;
+use crate::restriction::metadata::{metadata_of, size_bytes};
 use crate::route::Route;
 
 pub(crate) fn routes() -> Vec<Route> {
@@ -47,31 +47,6 @@ async fn of_metrics(State(app): State<Arc<App>>, caller: Caller, params: Params)
     let metric = Some(params.first("metric")).filter(|metric| !metric.is_empty());
     let metadata = metadata_of(&app, &caller, metric).await?;
     Ok(success(Shown { metadata, limit, per_metric }))
-}
-
-/// The metadata of a metric, or of all metrics, from all tenants of the caller.
-pub(crate) async fn metadata_of(
-    app: &App,
-    caller: &Caller,
-    metric: Option<&str>,
-) -> Result<MetadataByMetric, QueryError> {
-    let mut metadata = MetadataByMetric::new();
-    let keep = |found: MetadataByMetric| {
-        let mut bytes = 0;
-        for (metric, found) in found {
-            let name_bytes = metric.len();
-            let known = metadata.entry(metric).or_default();
-            bytes += found.difference(known).map(|new| name_bytes + size_bytes(new)).sum::<usize>();
-            known.extend(found);
-        }
-        bytes
-    };
-    caller.ask_each(app, Scope::Cluster, |tenant| app.backend.metadata(tenant, metric), keep).await?;
-    restriction::metadata::visible(app, caller, metadata).await
-}
-
-fn size_bytes(metadata: &Metadata) -> usize {
-    size_of::<Metadata>() + metadata.help.len() + metadata.unit.len()
 }
 
 /// `/targets/metadata`

@@ -17,7 +17,6 @@ use model::METRIC_NAME;
 use series::{LabelQuery, QueryError, Queryable, Texts};
 
 use super::labels::find_texts;
-use super::metadata::metadata_of;
 use crate::app::App;
 use crate::app::gate::Turn;
 use crate::backend::MetadataByMetric;
@@ -25,6 +24,7 @@ use crate::caller::Caller;
 use crate::description::{Origin, Parameter};
 use crate::error::{ApiError, ErrorKind};
 use crate::params::Params;
+use crate::restriction::metadata::metadata_of;
 use crate::route::Route;
 use hits::{Hits, find_hits};
 use lines::respond;

@@ -17,9 +17,9 @@ use crate::description::Parameter;
 use crate::error::ApiError;
 use crate::json::{Json, ToJson};
 use crate::params::Params;
+use crate::restriction::metadata::metadata_of;
 use crate::restriction::rules::visible_groups;
 use crate::route::Route;
-use crate::routes::series::metadata::metadata_of;
 
 /// The most metrics of one request. Each is compared with all rules.
 const MAX_METRICS: usize = 100;
