@@ -376,8 +376,8 @@ bench-tenants: bench-programs ## Measure the latencies of a quiet tenant while a
 bench-explosion: bench-programs ## Let a label explode at one of ten sites, under memory limits, and check that the others lose nothing: make bench-explosion WITH=--exploding-series=2000000.
 	$(BENCH) explosion $(WITH)
 
-bench-sums: bench-programs $(TOOLS)/vmagent ## Compare an entry that sums over 200 pods with all series, and with vmagent's stream aggregation: make bench-sums WITH=--pods=1000.
-	$(BENCH) sums --vmagent=$(TOOLS)/vmagent $(WITH)
+bench-sums: bench-programs ## Compare an entry that sums over 200 pods with all series, and with vmagent's stream aggregation: make bench-sums WITH=--vmagent=PATH.
+	$(BENCH) sums $(WITH)
 
 bench-access: bench-programs ## Measure the time that access control adds to a request.
 	$(BENCH) access

@@ -231,7 +231,7 @@ scraper:
     targetCPUUtilizationPercentage: 80
     # For each pod. Needs metricsApi.custom.enabled, or another adapter that serves ringwood_scraper_samples_per_second.
     targetSamplesPerSecond: 0
-  terminationGracePeriodSeconds: 90
+  terminationGracePeriodSeconds: 120
   # Further flags.
   extraArgs: []
   # Further environment variables, as in the spec of a container.

@@ -27,8 +27,8 @@ const TOLERANCE: f64 = 0.01;
 /// vmagent's stream aggregation. Each has a centre of its own. It fails if a rate of Ringwood is wrong by more than 1 %.
 #[derive(clap::Args)]
 pub(crate) struct Flags {
-    /// The binary of vmagent.
-    #[arg(long, default_value = "target/tools/vmagent")]
+    /// The binary of vmagent. Debian 12's is too old for stream aggregation.
+    #[arg(long)]
     vmagent: PathBuf,
     /// The number of pods.
     #[arg(long, default_value_t = 200, value_parser = value_parser!(u32).range(1..))]

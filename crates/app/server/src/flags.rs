@@ -89,7 +89,7 @@ pub struct ServerFlags {
     #[arg(id = "process_memory_limit", long = "memory.limit", env = "RINGWOOD_MEMORY_LIMIT", value_name = "SIZE")]
     pub(crate) memory_limit: Option<stdx::ByteSize>,
     /// Maximum time for an orderly shutdown after SIGTERM. Default: 30s, plus the longest scrape timeout of a scraper's targets, plus
-    /// two scrape intervals if it sums series.
+    /// three scrape intervals if it sums series.
     #[arg(long = "shutdown.deadline", env = "RINGWOOD_SHUTDOWN_DEADLINE", value_parser = duration)]
     pub(crate) shutdown_deadline: Option<Duration>,
     #[command(flatten, next_help_heading = "HTTP server")]

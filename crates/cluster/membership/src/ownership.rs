@@ -96,20 +96,16 @@ impl Ownership {
         self.ring.as_ref().is_some_and(|ring| is_owner(ring) || self.stand_in.contains(&item))
     }
 
-    /// The worker from which an item was just taken over.
-    pub fn predecessor(&self, item: TargetId) -> Option<&str> {
-        let is_member = self.is_member() && !self.stand_in.contains(&item);
-        self.before.owner(item).filter(|owner| is_member && *owner != &*self.me)
-    }
-
     /// Whether an item was just taken over from a live worker that may still work on it.
     pub fn has_live_predecessor(&self, item: TargetId) -> bool {
-        self.predecessor(item).is_some_and(|owner| self.is_live(owner))
+        let before = self.before.owner(item).filter(|owner| *owner != &*self.me);
+        let is_member = self.is_member() && !self.stand_in.contains(&item);
+        is_member && before.is_some_and(|owner| self.live.contains(owner))
     }
 
-    /// Whether a worker has a lease.
-    pub fn is_live(&self, worker: &str) -> bool {
-        self.live.contains(worker)
+    /// The names of all workers with a lease.
+    pub fn live_workers(&self) -> impl Iterator<Item = &str> {
+        self.live.iter().map(String::as_str)
     }
 
     /// The time in ms at which the items that have moved last change their owner. All workers get the same time, so work that

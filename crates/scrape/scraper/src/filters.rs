@@ -38,6 +38,8 @@ pub(crate) struct Filters {
     compiled: RwLock<Compiled>,
     /// Whether the last reply of meta had settings that are damaged.
     is_reply_damaged: AtomicBool,
+    /// Whether any entry since the start has summed over targets.
+    has_had_shared_sums: AtomicBool,
     /// The sums of all [`DroppedCount`]s.
     dropped: Mutex<SeriesByEntry>,
 }
@@ -97,6 +99,11 @@ impl Filters {
         self.compiled.read().has_invalid_entries.then_some("the release of the scraper rejects an entry")
     }
 
+    /// Whether any entry since the start has summed over targets.
+    pub(crate) fn has_had_shared_sums(&self) -> bool {
+        self.has_had_shared_sums.load(Ordering::Relaxed)
+    }
+
     /// The filter of a tenant; `None` if the tenant has no such settings.
     pub(crate) fn of_tenant(&self, tenant: &TenantId, now: Timestamp) -> Option<TargetFilter> {
         let compiled = self.compiled.read();
@@ -112,6 +119,10 @@ impl Filters {
     fn replace(&self, message: meta::Filters) -> bool {
         let Some(stored) = Stored::from_scraper_documents(&message.documents) else { return false };
         let has_invalid_entries = stored.has_invalid_entries();
+        let owners = stored.file.tenants().chain(stored.command.tenants()).map(Some).chain([None]);
+        let spans_targets =
+            owners.flat_map(|it| stored.drop_entries(it)).any(|it| it.written.compile(None).spans_targets());
+        self.has_had_shared_sums.fetch_or(spans_targets, Ordering::Relaxed);
         let tenants = Tenants::default();
         tenants.set(&stored);
         let mut compiled = self.compiled.write();

@@ -280,7 +280,6 @@ impl Pool {
                 owner_epoch,
                 is_shared,
                 is_cut_off: ownership.is_cut_off(),
-                predecessor: ownership.predecessor(*id).map(Arc::from),
                 // Nobody would go on with the sums of the last scraper.
                 handover_ms: if is_leaving && !ownership.has_successors() { 0 } else { ownership.handover_ms() },
                 settings: entry.settings.clone(),
@@ -293,6 +292,10 @@ impl Pool {
             }
             entry.orders.is_some() || !entry.is_over(now_ms)
         });
+        let shared = &self.context.shared;
+        // An entry that was just removed may still be in force at a scraper that is cut off.
+        let targets = state.entries.values().map(|entry| &*entry.settings.target);
+        shared.sums.end_departed(ownership, &state.job.name, targets.filter(|_| shared.filters.has_had_shared_sums()));
         let before = std::mem::replace(&mut state.owned, owned);
         self.context.progress.owned.fetch_add(owned.wrapping_sub(before), Ordering::Relaxed);
         if !state.is_removed {

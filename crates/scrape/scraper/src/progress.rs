@@ -237,10 +237,11 @@ impl Progress {
         UnfinishedSums { progress: self.clone(), interval }
     }
 
-    /// How long the hand-over of all sums may take: an interval until the last scrape, and another until the end of its row.
+    /// How long the hand-over of all sums may take: an interval until the last scrape, another until the end of its row, and a
+    /// third until the staleness markers.
     pub(crate) fn time_for_sums(&self) -> Duration {
         let delay = Duration::from_millis(membership::HANDOVER_DELAY_MS.unsigned_abs());
-        self.summing.lock().keys().next_back().map_or(Duration::ZERO, |interval| delay + 2 * *interval)
+        self.summing.lock().keys().next_back().map_or(Duration::ZERO, |interval| delay + 3 * *interval)
     }
 
     /// Records the size of a target's page.

@@ -34,7 +34,7 @@ use crate::page::{Pages, Tools};
 use crate::pool::Pools;
 use crate::progress::{Progress, RefusedCount};
 use crate::schedule::Schedule;
-use crate::shared_sums::{Counted, Member, Predecessor, SharedSums};
+use crate::shared_sums::{Counted, Member, SharedSums};
 use crate::status::{Rejecter, SharedStatus, rejected_count};
 use crate::target::Target;
 use reading::Outcomes;
@@ -78,8 +78,6 @@ pub(crate) struct Order {
     pub(crate) is_shared: bool,
     /// Whether this scraper keeps the target without a lease.
     pub(crate) is_cut_off: bool,
-    /// The target's former owner, until all scrapers have applied the change.
-    pub(crate) predecessor: Option<Arc<str>>,
     /// See [`Ownership::handover_ms`](membership::Ownership::handover_ms).
     pub(crate) handover_ms: i64,
     pub(crate) settings: Arc<Settings>,
@@ -87,10 +85,10 @@ pub(crate) struct Order {
 
 impl Order {
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        let Self { work, owner_epoch, is_shared, is_cut_off, predecessor, handover_ms, settings } = self;
+        let Self { work, owner_epoch, is_shared, is_cut_off, handover_ms, settings } = self;
         (*work, *owner_epoch, *is_shared, *is_cut_off)
             == (other.work, other.owner_epoch, other.is_shared, other.is_cut_off)
-            && (predecessor, *handover_ms) == (&other.predecessor, other.handover_ms)
+            && *handover_ms == other.handover_ms
             && Arc::ptr_eq(settings, &other.settings)
     }
 }
@@ -127,9 +125,7 @@ pub(crate) struct ScrapeLoop {
     shared_until: Option<Instant>,
     /// Which scrapes this scraper adds to sums.
     turns: Turns,
-    /// The target's former owner, until the sums over several targets know of it.
-    predecessor: Option<Predecessor>,
-    /// The place of the target in those sums, if it has a share in them.
+    /// The place of the target in the sums over several targets, if it has a share in them.
     sum_member: Option<Member>,
     pages: Pages,
     memory: TargetMemory,
@@ -159,7 +155,6 @@ impl ScrapeLoop {
     ) -> Self {
         Self {
             turns: Turns::default(),
-            predecessor: None,
             sum_member: None,
             shared_until: None,
             memory: TargetMemory::new(&shared.memory),
@@ -191,9 +186,6 @@ impl ScrapeLoop {
             }
             let schedule = Schedule::new(order.settings.target.id, order.settings.target.interval);
             self.turns.follow(&order);
-            if let Some(name) = order.predecessor.clone() {
-                self.predecessor = Some(Predecessor { name, epoch: order.owner_epoch, is_live: order.is_shared });
-            }
             let (tick, skipped) = schedule.next(last_tick, clock.wall_ms());
             let has_sums = self.pages.has_own_sums() || self.pages.has_shared_sums();
             let owes_scrape =
@@ -336,7 +328,7 @@ impl ScrapeLoop {
             (true, false) => (share, Counted::Gauges),
             (false, _) => (share, Counted::Nothing),
         });
-        member.add(tick_ms, share, self.predecessor.take());
+        member.add(tick_ms, share);
     }
 
     /// Runs `work`, and handles responses meanwhile.

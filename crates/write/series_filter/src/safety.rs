@@ -103,11 +103,10 @@ fn commutes(call: &Call, sum: &Summing) -> bool {
     let names_label = |arg: &Expr| matches!(arg, Expr::String(text) if sum.labels.contains(&text.value));
     match (call.function.name, sum.operation) {
         ("label_replace" | "label_join", _) => !call.args.iter().any(names_label),
-        ("last_over_time", _)
-        | ("histogram_count" | "histogram_sum", Operation::Counter | Operation::Gauge)
-        | ("avg_over_time" | "sum_over_time" | "delta" | "idelta" | "deriv", Operation::Gauge)
-        | ("max_over_time", Operation::Max)
-        | ("min_over_time", Operation::Min) => true,
+        ("histogram_count" | "histogram_sum", Operation::Counter | Operation::Gauge)
+        | ("max_over_time" | "last_over_time", Operation::Max)
+        | ("min_over_time" | "last_over_time", Operation::Min) => true,
+        // A gauge moves between the sums of scrapers, so a function over a range would count it in both.
         _ => false,
     }
 }
@@ -141,7 +140,7 @@ mod tests {
         for (query, expected) in [
             ("sum by (code) (rate(c[5m])) / ignoring (code) group_left sum(rate(c[5m])) > 0.1", ""),
             ("histogram_quantile(0.9, sum by (le) (increase(c[5m]) * 60))", ""),
-            ("sum without (pod) (sum without (instance) (avg_over_time(g[1h])))", ""),
+            ("sum without (pod) (sum without (instance) (2 * g))", ""),
             ("max by (job) (max_over_time(m[5m])) > 5 or absent(c) or group by (job) (c)", ""),
             ("count(other) * on (pod) other", ""),
             ("sum(rate(c{pod!=\"\"}[5m]))", "selects by the label pod"),
@@ -154,6 +153,7 @@ mod tests {
             ("max(g)", "applies max before it aggregates instance away"),
             ("sum(m)", "applies sum before it aggregates instance away"),
             ("sum(max_over_time(g[5m]))", "applies max_over_time before it aggregates instance away"),
+            ("sum(avg_over_time(g[5m]))", "applies avg_over_time before it aggregates instance away"),
             ("sum(rate(g[5m]))", "applies rate before it aggregates instance away"),
             ("sum(c)", "reads the value of a counter, whose total begins at 0"),
         ] {

@@ -31,8 +31,8 @@ const SETTINGS: &str = "the settings of tenants";
 /// The commands of `ringwood ctl drop`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DropCommand {
-    /// Show the series that match and who reads them, and stop storing them. Stored samples stay. The same selector again
-    /// replaces its entry.
+    /// Show the series that match and who reads them, and stop storing them. Stored samples stay. The same selector and
+    /// --without again replace their entry.
     Add(Box<AddEntry>),
     /// List the entries, with the number of series that each drops or sums now.
     List {
@@ -118,12 +118,15 @@ async fn add(place: &Place, options: AddEntry, output: Output) -> Result<Command
     let mut written = DropEntry {
         selector,
         without,
-        operations: operation.into_iter().collect(),
+        operations: operation.iter().cloned().collect(),
         all_series,
         reason: reason.unwrap_or_default(),
         added_by,
         ..DropEntry::default()
     };
+    if let Some((metric, _)) = operation.iter().find(|(metric, it)| written.operations[metric] != *it) {
+        bail!("--operation chooses two operations for the metric {metric:?}");
+    }
     if lasts.is_some_and(|lasts| lasts < Duration::from_secs(1)) {
         bail!("--for must be at least 1s; without --for, the entry lasts until it is removed");
     }

@@ -18,6 +18,7 @@ use crate::target::Target;
 /// What the targets of a group have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Key {
+    pub(super) ring: RingName,
     pub(super) tenant: TenantId,
     pub(super) job: String,
     pub(super) interval: Duration,
@@ -31,24 +32,12 @@ pub(crate) enum Counted {
     Nothing,
 }
 
-/// The scraper from which a target was taken over.
-#[derive(Clone, Debug)]
-pub(crate) struct Predecessor {
-    pub(crate) name: Arc<str>,
-    /// The membership version of the takeover.
-    pub(crate) epoch: u64,
-    /// Whether that scraper had a lease then.
-    pub(crate) is_live: bool,
-}
-
 /// The targets of one scraper whose series are summed together.
 pub(super) struct Group {
     pub(super) key: Key,
-    /// Identifies the group in its ring. All scrapers have the same id, and so the same ticks.
-    id: u128,
     pub(super) schedule: Schedule,
     state: Mutex<State>,
-    /// Is notified when a member has left, when the next row no longer waits for a scrape, and when there is a new predecessor.
+    /// Is notified when a member has left, and when the next row no longer waits for a scrape.
     pub(super) changed: Notify,
 }
 
@@ -61,7 +50,6 @@ struct State {
     awaited: BTreeSet<(i64, TargetId)>,
     /// Whether the tick of the next row has passed, so that the row waits only for scrapes.
     is_due: bool,
-    predecessors: Vec<Predecessor>,
     /// Why the last row is not stored whole.
     problem: Option<String>,
 }
@@ -72,23 +60,33 @@ pub(crate) struct Member {
     awaited: (i64, TargetId),
 }
 
-impl Group {
-    pub(super) fn new(key: Key, ring: &RingName, now_ms: i64) -> Self {
-        let Key { tenant, job, interval } = &key;
-        let id = xxh3_128(format!("{ring}\0{tenant}\0{job}\0{}", interval.as_millis()).as_bytes());
-        let schedule = Schedule::new(TargetId(id), *interval);
-        let state = Mutex::new(State { next_row_ms: schedule.at_or_after(now_ms), ..State::default() });
-        Self { key, id, schedule, state, changed: Notify::new() }
-    }
-
+impl Key {
     /// The target as which a scraper stores the group.
     pub(super) fn target_of(&self, scraper: &str) -> TargetId {
-        TargetId(xxh3_128(&[&self.id.to_be_bytes(), scraper.as_bytes()].concat()))
+        TargetId(xxh3_128(&[&self.id().to_be_bytes(), scraper.as_bytes()].concat()))
     }
 
     /// The `instance` of a scraper's series. It also names the group, because two groups can have the same label `job`.
     pub(super) fn instance_of(&self, scraper: &str) -> String {
-        format!("{SUMMED_VALUE} {scraper} {:08x}", self.id >> 96)
+        format!("{SUMMED_VALUE} {scraper} {:08x}", self.id() >> 96)
+    }
+
+    /// The ticks of the group, which are the same for all scrapers.
+    pub(super) fn schedule(&self) -> Schedule {
+        Schedule::new(TargetId(self.id()), self.interval)
+    }
+
+    fn id(&self) -> u128 {
+        let Self { ring, tenant, job, interval } = self;
+        xxh3_128(format!("{ring}\0{tenant}\0{job}\0{}", interval.as_millis()).as_bytes())
+    }
+}
+
+impl Group {
+    pub(super) fn new(key: Key, now_ms: i64) -> Self {
+        let schedule = key.schedule();
+        let state = Mutex::new(State { next_row_ms: schedule.at_or_after(now_ms), ..State::default() });
+        Self { key, schedule, state, changed: Notify::new() }
     }
 
     pub(super) fn join(self: &Arc<Self>, target: TargetId, tick_ms: i64) -> Member {
@@ -123,10 +121,6 @@ impl Group {
         self.state.lock().open.clear();
     }
 
-    pub(super) fn take_predecessors(&self) -> Vec<Predecessor> {
-        std::mem::take(&mut self.state.lock().predecessors)
-    }
-
     pub(super) fn set_problem(&self, problem: Option<String>) {
         self.state.lock().problem = problem;
     }
@@ -151,7 +145,7 @@ impl Member {
     }
 
     /// Adds the scrape with a tick in ms. `share` is `None` if the scrape has failed.
-    pub(crate) fn add(&mut self, tick_ms: i64, share: Option<(Share, Counted)>, predecessor: Option<Predecessor>) {
+    pub(crate) fn add(&mut self, tick_ms: i64, share: Option<(Share, Counted)>) {
         let Group { schedule, state, changed, .. } = &*self.group;
         let mut state = state.lock();
         if let Some((Share { results, values, .. }, counted)) = share {
@@ -172,10 +166,9 @@ impl Member {
         state.awaited.remove(&self.awaited);
         self.awaited.0 = tick_ms + schedule.interval_ms();
         state.awaited.insert(self.awaited);
-        if predecessor.is_some() || state.is_due && !state.awaits_scrape() {
+        if state.is_due && !state.awaits_scrape() {
             changed.notify_one();
         }
-        state.predecessors.extend(predecessor);
     }
 }
 

@@ -1,16 +1,12 @@
-//! Sends the rows of a group, and ends the series of the scrapers whose targets the group has taken over.
-//!
-//! That end also fences a scraper that was cut off alone. Such a scraper goes on summing, and marks its rows as made without a lease.
-//! A shard discards those rows if a later membership version has ended their series. If a whole site is cut off, nobody ends them.
+//! Sends the rows of a group.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_state::FEATURE_LEVEL;
+use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use futures::{FutureExt, StreamExt};
 use membership::Ownership;
 use model::{RingName, TargetId};
 use proto::entry::Outcome;
@@ -18,14 +14,11 @@ use row_writer::{Header, Pacing, PartOrder, Shipment, Shipped, Stamp, TargetRows
 use stdx::{Clock, CpuPool, Tasks};
 use tokio::sync::watch;
 
-use super::group::{Group, Predecessor};
+use super::group::{Group, Key};
 use super::row::{EncodedRow, Row};
 use crate::metrics::Metrics;
 use crate::progress::{Progress, RefusedCount};
 use crate::status::{ScrapeStatus, StoredRow};
-
-/// The series of a scraper that has left are ended at this many ticks. At the first, that scraper may just have stored a row.
-const ENDS: u32 = 2;
 
 /// What the writers of all groups use.
 pub(crate) struct SumContext {
@@ -50,7 +43,6 @@ pub(super) struct Writer {
     layouts: TargetRows,
     /// Whether the series are known to have ended. At first, those of an earlier process with this name may be alive.
     has_ended: bool,
-    predecessors: BTreeMap<Arc<str>, Former>,
     /// What shards have answered, as for a real target.
     status: ScrapeStatus,
     /// Why the last row lacks a result.
@@ -59,54 +51,66 @@ pub(super) struct Writer {
     under_way: FuturesUnordered<BoxFuture<'static, Vec<Shipped>>>,
 }
 
-/// A scraper from which the group has taken targets over.
-#[derive(Default)]
-struct Former {
-    /// The membership version of the last takeover.
-    epoch: u64,
-    /// How often its series were ended since it has left.
-    ends: u32,
+impl SumContext {
+    /// Ends the sums of a target now. Unlike a final record, a row also tells a shard the membership version of a target that has no
+    /// series yet.
+    pub(super) fn send_empty_row(&self, key: &Key, target: TargetId, epoch: u64) -> BoxFuture<'static, Vec<Shipped>> {
+        let header = self.header(key, target, epoch, self.clock.wall_ms());
+        let row = Row::default().encode("", &mut TargetRows::default(), header.stamp, header.stamp.tick_ms);
+        self.pacing.send(Shipment::rows(&header, row.parts), PartOrder::AfterParents)
+    }
+
+    fn header(&self, key: &Key, target: TargetId, owner_epoch: u64, tick_ms: i64) -> Header {
+        Header {
+            ring: self.ring.clone(),
+            feature_level: FEATURE_LEVEL,
+            tenant: key.tenant.clone(),
+            target,
+            owner_epoch,
+            interval_ms: key.schedule().interval_ms(),
+            failed_without_lease: false,
+            site: None,
+            writer: 0,
+            stamp: Stamp { tick_ms, timestamp_ms: tick_ms, wall_ms: self.clock.wall_ms() },
+        }
+    }
 }
 
 impl Writer {
     pub(super) fn new(context: Arc<SumContext>, group: Arc<Group>) -> Self {
         Self {
-            target: group.target_of(&context.scraper),
+            target: group.key.target_of(&context.scraper),
             refused_count: RefusedCount::new(context.progress.clone()),
             context,
             group,
             layouts: TargetRows::default(),
             has_ended: false,
-            predecessors: BTreeMap::new(),
             status: ScrapeStatus::default(),
             problem: None,
             under_way: FuturesUnordered::new(),
         }
     }
 
-    /// Waits for the next row, and sends it. Returns whether the writer may stop without another row.
+    /// Waits for the next row, and sends it. Returns whether the series have ended.
     pub(super) async fn write_next_row(&mut self) -> bool {
-        let tick_ms = self.group.next_row_ms();
+        let (tick_ms, interval_ms) = (self.group.next_row_ms(), self.group.schedule.interval_ms());
         // The rules of the site wait for a planned scrape.
         let _planned = self.context.progress.plan(tick_ms, Duration::ZERO);
-        let Some(row) = self.next_row(tick_ms).await else {
-            self.group.discard_rows();
-            return true;
+        let (row, tick_ms) = match self.next_row(tick_ms).await {
+            Some(row) => (row, tick_ms),
+            // The next scraper may have another name, and would then not end these series.
+            None => (Row::default(), self.context.clock.wall_ms().max(tick_ms - interval_ms + 1)),
         };
+        if row.is_empty() && self.has_ended {
+            return true;
+        }
+        self.has_ended = row.is_empty();
         let ownership = self.context.ownership.borrow().clone();
         // The earliest increase in the row follows a tick that is up to two intervals older.
-        let absence = ownership.epoch_of_absence(tick_ms - 2 * self.group.schedule.interval_ms());
-        let header = self.header(self.target, absence.unwrap_or(ownership.epoch()), tick_ms);
-        if !row.is_empty() {
-            self.send_row(row, Header { failed_without_lease: absence.is_some(), ..header }).await;
-        } else if !std::mem::replace(&mut self.has_ended, true) {
-            let parts = std::mem::take(&mut self.layouts).part_count();
-            self.end_series(header, parts);
-            self.refused_count.set(0);
-        }
-        self.end_departed(&ownership, tick_ms);
-        // The successors of a leaving scraper end its series, so that it need not wait for another interval.
-        self.has_ended || ownership.is_leaving()
+        let absence = ownership.epoch_of_absence(tick_ms - 2 * interval_ms);
+        let header = self.context.header(&self.group.key, self.target, absence.unwrap_or(ownership.epoch()), tick_ms);
+        self.send_row(row, Header { failed_without_lease: absence.is_some(), ..header }).await;
+        self.has_ended
     }
 
     /// Waits for the answers to all rows.
@@ -123,12 +127,12 @@ impl Writer {
             std::pin::pin!(clock.sleep(Duration::from_millis((tick_ms - clock.wall_ms()).max(0).unsigned_abs())));
         let mut is_due = false;
         loop {
-            group.take_predecessors().into_iter().for_each(|predecessor| self.note_predecessor(predecessor));
             if let Some(row) = is_due.then(|| group.close_row()).flatten() {
                 return Some(row);
             }
             let is_last = |ownership: &Ownership| ownership.is_leaving() && !ownership.has_successors();
             if !group.has_members() && is_last(&self.context.ownership.borrow()) {
+                group.discard_rows();
                 return None;
             }
             tokio::select! {
@@ -141,70 +145,14 @@ impl Writer {
 
     async fn send_row(&mut self, row: Row, header: Header) {
         let (mut layouts, instance) =
-            (std::mem::take(&mut self.layouts), self.group.instance_of(&self.context.scraper));
+            (std::mem::take(&mut self.layouts), self.group.key.instance_of(&self.context.scraper));
         let (stamp, since_ms) = (header.stamp, header.stamp.tick_ms - header.interval_ms);
         let encoding = move || (row.encode(&instance, &mut layouts, stamp, since_ms), layouts);
         let (EncodedRow { parts, problem }, layouts) = self.context.cpu.run(encoding).await;
-        (self.layouts, self.problem, self.has_ended) = (layouts, problem, false);
+        (self.layouts, self.problem) = (layouts, problem);
         self.context.metrics.samples.inc_by(parts.iter().map(|part| u64::from(part.samples)).sum());
         let order = self.layouts.part_order(stamp.tick_ms);
         self.under_way.push(self.context.pacing.send(Shipment::rows(&header, parts), order));
-    }
-
-    /// Ends the series of a predecessor at once if it has no lease, because it may still be summing the same targets.
-    fn note_predecessor(&mut self, Predecessor { name, epoch, is_live }: Predecessor) {
-        let target = self.group.target_of(&name);
-        let former = self.predecessors.entry(name).or_default();
-        if former.epoch < epoch {
-            *former = Former { epoch, ends: 0 };
-            if !is_live {
-                self.end_series(self.header(target, epoch, self.context.clock.wall_ms()), 0);
-            }
-        }
-    }
-
-    /// Ends the series of the predecessors that have left since. Their gauges would otherwise count twice for five minutes.
-    fn end_departed(&mut self, ownership: &Ownership, tick_ms: i64) {
-        let mut predecessors = std::mem::take(&mut self.predecessors);
-        predecessors.retain(|name, former| {
-            if !ownership.is_live(name) {
-                former.ends += 1;
-                self.end_series(self.header(self.group.target_of(name), ownership.epoch(), tick_ms), 0);
-            }
-            former.ends < ENDS
-        });
-        self.predecessors = predecessors;
-    }
-
-    /// Ends all parts of a target. If `known_parts` is 0, the shard of the first part tells their number.
-    fn end_series(&mut self, header: Header, known_parts: u32) {
-        let pacing = self.context.pacing.clone();
-        let sent_parts = known_parts.max(1);
-        let first = pacing.send(Shipment::final_records(&header, sent_parts, &[]), PartOrder::Together);
-        let all = async move {
-            let reported = first.await.iter().filter_map(Shipped::reported_parts).max();
-            if let Some(parts) = reported.filter(|parts| *parts > sent_parts && parts.is_power_of_two()) {
-                let others = Shipment::final_records(&header, parts, &[]).split_off(sent_parts as usize);
-                pacing.send(others, PartOrder::Together).await;
-            }
-            Vec::new()
-        };
-        self.under_way.push(all.boxed());
-    }
-
-    fn header(&self, target: TargetId, owner_epoch: u64, tick_ms: i64) -> Header {
-        Header {
-            ring: self.context.ring.clone(),
-            feature_level: FEATURE_LEVEL,
-            tenant: self.group.key.tenant.clone(),
-            target,
-            owner_epoch,
-            interval_ms: self.group.schedule.interval_ms(),
-            failed_without_lease: false,
-            site: None,
-            writer: 0,
-            stamp: Stamp { tick_ms, timestamp_ms: tick_ms, wall_ms: self.context.clock.wall_ms() },
-        }
     }
 
     /// Handles the outcome of a row.

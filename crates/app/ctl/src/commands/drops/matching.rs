@@ -98,7 +98,7 @@ impl MatchingSeries {
                 let (kept, removed): (Vec<&str>, _) =
                     present.partition(|it| of_targets.contains(&of_target(labels, it)));
                 found.target_labels.extend(kept.into_iter().map(str::to_owned));
-                if removed.is_empty() {
+                if removed.is_empty() && !entry.spans_targets() {
                     found.unchanged += 1;
                     return;
                 }

@@ -2,7 +2,7 @@
 
 use exposition::Sample;
 use model::{Labels, LabelsBuilder, QUANTILE_LABEL, Value};
-use series_filter::{Operation, SUMMED_VALUE};
+use series_filter::{INSTANCE, Operation, SUMMED_VALUE};
 
 use super::Reading;
 use crate::page::cost::SUM_INPUT_BYTES;
@@ -58,6 +58,10 @@ impl Reading<'_> {
         for entry in entries {
             self.sums.count_for(entry.id);
             entry.without.iter().filter(is_removed).for_each(|name| _ = result.set(name, SUMMED_VALUE));
+        }
+        // With `honor_labels`, a series may lack `instance`. All shared results get the same one, so they must not differ in it.
+        if is_shared {
+            result.set(INSTANCE, SUMMED_VALUE);
         }
         Some(SumResult { labels: result.build(), operation, is_shared })
     }

@@ -93,6 +93,15 @@ async fn a_result_keeps_the_labels_of_its_target() {
 }
 
 #[tokio::test]
+async fn a_series_without_instance_shares_the_sum_of_the_others() {
+    let mut bench = Bench::new(Job { honor_labels: true, ..Job::new("j") });
+    bench.pages.set_filter(filter("drop_series: [{selector: g, without: [instance]}]", 0));
+    bench.scrape("# TYPE g gauge\ng{instance=\"a\"} 1\ng{instance=\"\"} 2\n").await;
+    assert!(matches!(bench.pages.take_share().unwrap().values[..], [model::Value::Float(3.0)]));
+    assert_eq!(bench.shard.metadata(), ["g gauge  "]);
+}
+
+#[tokio::test]
 async fn timestamps_and_exemplars_of_inputs_are_left_out_and_a_value_that_is_no_number_adds_nothing() {
     let mut bench = summing();
     bench.format = Format::OpenMetrics;

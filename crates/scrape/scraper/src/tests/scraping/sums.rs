@@ -272,11 +272,52 @@ async fn a_crash_or_a_scraper_that_is_cut_off_alone_loses_only_its_gap() {
 
 #[tokio::test(start_paused = true)]
 async fn a_gauge_has_each_pod_once_while_scrapers_are_replaced() {
-    let (stored, _) = history(7, &[Event::Replacement; 3]).await;
+    let (stored, _) = history(7, &[Event::Replacement, Event::Restart, Event::Replacement, Event::Replacement]).await;
     let gauges = series_of(&stored, "shared_pods");
     let rows = BTreeSet::from_iter(gauges.iter().flatten().map(|(time, _)| *time));
     let newest = |samples: &Samples, at: i64| samples.iter().rfind(|(time, _)| *time <= at)?.1;
     let sums = Vec::from_iter(rows.iter().map(|at| gauges.iter().filter_map(|it| newest(it, *at)).sum::<f64>()));
     // The first row and the last rows lack some pods.
     assert!(sums.len() > 20 && sums[1..sums.len() - 2].iter().all(|sum| *sum == PODS as f64), "{sums:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_scraper_that_is_cut_off_alone_adds_nothing_although_its_entry_ends_or_its_job_begins() {
+    for ends_entry in [true, false] {
+        let mut site = Site::start().await;
+        if !ends_entry {
+            site.set_pods(0..0);
+            // The shard has never had sums of this scraper.
+            site.add_scraper(None);
+            site.pass_intervals(12).await;
+        }
+        let (name, _, link) = site.scrapers.last().unwrap();
+        let (name, link, cut_ms) = (name.clone(), link.clone(), site.world.clock.wall_ms());
+        link.set_up(false);
+        if ends_entry {
+            *site.world.cluster.filters.lock() = Some(Filters::default());
+        }
+        site.world.clock.sleep(EXPIRY).await;
+        site.world.cluster.change(&name, None);
+        site.pass_intervals(2).await;
+        site.set_pods(0..4 * PODS);
+        site.pass_intervals(6).await;
+        site.world.shard.take_log();
+        link.set_up(true);
+        assert!(site.world.shard.take_log().iter().any(|(_, outcome)| *outcome == Outcome::Superseded));
+        let own = site.world.shard.read().into_iter().filter(|(labels, _)| labels.contains(&format!("<sum> {name} ")));
+        let mut late = own.flat_map(|(_, samples)| samples).filter(|(time, _)| *time > cut_ms + INTERVAL_MS);
+        assert!(late.all(|(_, value)| value.is_none()), "ends the entry: {ends_entry}");
+        site.world.tasks.stop();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_scraper_of_a_ring_ends_its_sums() {
+    let site = Site::start().await;
+    for (_, node, _) in &site.scrapers {
+        node.scraper.drain(Duration::from_secs(10)).await;
+    }
+    let gauges = series_of(&site.world.shard.read(), "shared_pods");
+    assert!(gauges.len() == 2 && gauges.iter().all(|samples| samples.last().unwrap().1.is_none()), "{gauges:?}");
 }
