@@ -100,7 +100,7 @@ impl Leader {
             sites: BTreeMap::new(),
             series: 0,
             leaderless: BTreeSet::new(),
-            free_series: self.free_series(&observed).into_values().min(),
+            free_series: self.free_series(&observed),
         };
         for shard in map.data_shards() {
             let heartbeat = leaders.get(&shard).and_then(|leader| observed.heartbeats.get(leader));

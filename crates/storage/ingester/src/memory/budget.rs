@@ -15,7 +15,7 @@ use proto::pressure::HeadPressure;
 use stdx::{Clock, Instant, event};
 use tokio::sync::Notify;
 
-use super::neighbour::Neighbour;
+use super::neighbour::{Neighbour, OwnHeads};
 use super::scopes::{growth_from_proto, growth_to_proto};
 
 /// For how long entries tell the shards that there is room again. Slower targets ask again after four of their intervals.
@@ -115,8 +115,7 @@ impl MemoryBudget {
     /// `former` is the state before the node was restarted, and is empty if that is not known.
     pub(crate) fn new(limit_bytes: u64, former: &HeadPressure, clock: Clock) -> Self {
         let (loading_bytes, growth) = (Some(former.needed_bytes), growth_from_proto(&former.growth));
-        let with_id =
-            |it: &HeadPressure| (NodeId(it.node_id), Some(Neighbour::new(it, former.needed_bytes, &BTreeMap::new())));
+        let with_id = |it: &HeadPressure| (NodeId(it.node_id), Some(Neighbour::new(it, &it.charged_bytes)));
         let neighbours = former.neighbours.iter().map(with_id).collect();
         let state = State { limit_bytes, loading_bytes, growth, neighbours, ..State::default() };
         Self { state: Arc::new(Mutex::new(state)), grown: Arc::default(), clock }
@@ -182,7 +181,7 @@ impl MemoryBudget {
     /// Forgets the growth whose memory is free again. Returns whether any growth is left.
     pub(crate) fn forget_freed(&self, variety: Variety) -> bool {
         let state = &mut *self.state.lock();
-        // The estimates fall when this node loses a replica, although its neighbours have freed nothing.
+        // The estimates fall when this node rebuilds a replica, although its neighbours have freed nothing.
         let reported = state.neighbours.values().flatten().map(|neighbour| neighbour.reported_fill);
         let fill =
             state.fills().chain(reported).max_by_key(|fill| fill.in_reserve_bytes()).expect("this node has a fill");
@@ -196,12 +195,11 @@ impl MemoryBudget {
     /// What this node keeps for a restart.
     pub(crate) fn to_save(&self) -> HeadPressure {
         let state = self.state.lock();
-        let own = state.pressure();
+        let heads = state.own_heads();
         let to_proto = |(node, neighbour): (&NodeId, &Option<Neighbour>)| {
-            let Fill { needed_bytes, limit_bytes } = neighbour.as_ref()?.fill(own.needed_bytes);
-            Some(HeadPressure { node_id: node.0, needed_bytes, limit_bytes, ..HeadPressure::default() })
+            Some(HeadPressure { node_id: node.0, ..neighbour.as_ref()?.to_save(&heads) })
         };
-        HeadPressure { neighbours: state.neighbours.iter().filter_map(to_proto).collect(), ..own }
+        HeadPressure { neighbours: state.neighbours.iter().filter_map(to_proto).collect(), ..state.pressure() }
     }
 
     /// Waits until series are admitted into the reserve, or returns at once if some were since the last call. Only one task may wait.
@@ -327,9 +325,8 @@ impl consensus::Notes for MemoryBudget {
         if state.loading_bytes.is_some() {
             return Bytes::new();
         }
-        let pressure = state.pressure();
-        let unstored_bytes = pressure.needed_bytes.saturating_sub(state.own_fill().needed_bytes);
-        HeadPressure { unstored_bytes, charged_bytes: state.charged_bytes(), ..pressure }.encode_to_vec().into()
+        let OwnHeads { charged_bytes, unstored_bytes } = state.own_heads();
+        HeadPressure { unstored_bytes, charged_bytes, ..state.pressure() }.encode_to_vec().into()
     }
 
     fn receive_note(&self, from: NodeId, note: Bytes) {
@@ -338,7 +335,7 @@ impl consensus::Notes for MemoryBudget {
             Err(error) => return tracing::warn!(node = %from, %error, "a node's report on its heads does not decode"),
         };
         let mut state = self.state.lock();
-        let neighbour = Neighbour::new(&report, state.own_fill().needed_bytes, &state.charged_bytes());
+        let neighbour = Neighbour::new(&report, &state.own_heads().charged_bytes);
         state.neighbours.entry(from).and_modify(|known| *known = Some(neighbour));
     }
 }
@@ -348,9 +345,12 @@ impl State {
         self.replicas.iter().filter_map(|(shard, counter)| Some((*shard, counter.upgrade()?.load(Ordering::Relaxed))))
     }
 
-    /// The charges of the stored series, by the number of their shard.
-    fn charged_bytes(&self) -> BTreeMap<u32, u64> {
-        self.units_by_shard().map(|(shard, units)| (shard.0, units * SERIES_BYTES)).collect()
+    fn own_heads(&self) -> OwnHeads {
+        let loaded = self.units_by_shard().filter(|_| self.loading_bytes.is_none());
+        OwnHeads {
+            charged_bytes: loaded.map(|(shard, units)| (shard.0, units * SERIES_BYTES)).collect(),
+            unstored_bytes: self.promised_fill().needed_bytes.saturating_sub(self.own_fill().needed_bytes),
+        }
     }
 
     fn pressure(&self) -> HeadPressure {
@@ -378,14 +378,14 @@ impl State {
 
     /// The fills of this node and of all its neighbours.
     fn fills(&self) -> impl Iterator<Item = Fill> {
-        let own = self.promised_fill();
-        self.neighbours.values().flatten().map(move |neighbour| neighbour.fill(own.needed_bytes)).chain([own])
+        let heads = self.own_heads();
+        self.neighbours.values().flatten().map(move |neighbour| neighbour.fill(&heads)).chain([self.promised_fill()])
     }
 
     fn fullest(&self, nodes: &[NodeId], bytes: u64) -> Fill {
-        let own = self.promised_fill();
+        let (own, heads) = (self.promised_fill(), self.own_heads());
         let neighbours = nodes.iter().filter_map(|node| self.neighbours.get(node)?.as_ref());
-        neighbours.fold(own, |fullest, neighbour| fullest.fuller(neighbour.fill(own.needed_bytes), bytes))
+        neighbours.fold(own, |fullest, neighbour| fullest.fuller(neighbour.fill(&heads), bytes))
     }
 
     fn expire_admissions(&mut self, now: Instant) {

@@ -110,6 +110,26 @@ async fn the_fullest_replica_decides_and_is_assumed_to_follow_this_node_between_
 }
 
 #[tokio::test]
+async fn a_neighbour_that_is_down_follows_only_the_shards_that_it_has() {
+    let ((own, shared), (small, series_of_small)) = (budget(10_000), budget(500));
+    let other = Arc::new(AtomicU64::new(300));
+    own.count(ShardId(2), &other);
+    [&shared, &series_of_small].iter().for_each(|series| series.store(400, Ordering::Relaxed));
+    own.set_neighbours([NEIGHBOUR].into(), 2);
+    own.receive_note(NEIGHBOUR, small.own_note());
+    for (in_shared, in_other, needed) in [(400, 900, 400), (400, 0, 400), (450, 0, 450)] {
+        shared.store(in_shared, Ordering::Relaxed);
+        other.store(in_other, Ordering::Relaxed);
+        assert_eq!(needed_series(&own, &[NEIGHBOUR]), needed, "with {in_shared} and {in_other} series");
+    }
+    let restarted = MemoryBudget::new(10_000 * SERIES_BYTES, &own.to_save(), Clock::system());
+    restarted.count(ShardId(1), &shared);
+    restarted.end_loading();
+    shared.store(470, Ordering::Relaxed);
+    assert_eq!(needed_series(&restarted, &[NEIGHBOUR]), 470);
+}
+
+#[tokio::test]
 async fn series_that_a_neighbour_reports_before_this_node_stores_them_count_once() {
     let ((follower, series), (leader, series_of_leader)) = (budget(1000), budget(1000));
     let _unstored = reserve(&leader, 0..700);
