@@ -7,6 +7,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::alerts::Monitor;
 use crate::backup::{ctl, order};
 use crate::cluster::{TIMEOUT, wait_until};
 use crate::http::{get_json, post_with, query};
@@ -136,7 +137,9 @@ fn an_entry_sums_over_pods_once_it_has_the_operation_that_the_doctor_asks_for() 
     let folder = folder.path();
     let settings = "defaults: {drop_series: [{selector: page_total, without: [pod, instance]}]}";
     let (_process, port) = start_with_pods(folder, &pages, settings);
+    let monitor = Monitor::of_ports(&[port]);
     wait_for_problem(port, "needs an operation for page_total, which has no type");
+    monitor.wait_for_alerts(&["RingwoodEntryNotApplied"]);
     wait_for(port, "count(page_total) == 12");
     let judged = get_json(port, "/api/v1/status/sums?metric=page_total&without=pod").unwrap();
     assert_eq!(
