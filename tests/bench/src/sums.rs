@@ -1,5 +1,6 @@
 //! What an entry that sums over pods saves, beside vmagent's stream aggregation.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -61,10 +62,12 @@ struct Contender<'a> {
 pub(crate) async fn run(programs: &Programs, flags: &Flags) -> anyhow::Result<()> {
     let (clock, files, paths) = (Clock::system(), tempfile::tempdir()?, flags.paths);
     let (serving, started) = (clock.clone(), clock.now());
-    let port = serve(move |_, _| Ok(Reply::Plain(page(paths, serving.now() - started)?.into())))?;
+    let port = serve(move |pod, _| Ok(Reply::Plain(page(pod, paths, serving.now() - started)?.into())))?;
     let pod = |number: u32| {
         let name = format!("shop-7d9c5b6f4-{number:05}");
-        json!({"targets": [format!("127.0.0.1:{port}")], "labels": {"pod": name, "instance": name, "namespace": "shop"}})
+        let labels =
+            json!({"pod": name, "instance": name, "namespace": "shop", "__metrics_path__": format!("/{number}")});
+        json!({"targets": [format!("127.0.0.1:{port}")], "labels": labels})
     };
     let configuration = json!({
         "global": {"scrape_interval": format!("{}s", flags.interval), "external_labels": {"cluster": "eu"}},
@@ -180,21 +183,28 @@ async fn start_vmagent(flags: &Flags, configuration: &str, centre: &str, files: 
     Server::start(command, port, folder).await
 }
 
-/// The page of a pod, each of whose counters of requests rises by 1 per second.
-fn page(paths: u32, age: Duration) -> io::Result<Vec<u8>> {
-    let (mut text, count) = (Vec::new(), age.as_secs_f64());
+/// The page of a pod. Each counter rises unevenly and in its own way, by 1 per second on average. Equal counters would compress to
+/// nothing.
+fn page(pod: &str, paths: u32, age: Duration) -> io::Result<Vec<u8>> {
+    let (mut text, seconds) = (Vec::new(), age.as_secs_f64());
+    let mut series = (0u32..).map(|number| BuildHasherDefault::<DefaultHasher>::default().hash_one((pod, number)));
+    let mut next_count = || {
+        let offset = (series.next().unwrap_or_default() % 100_000) as f64;
+        (offset + seconds + 4.0 * (offset + seconds / 5.0).sin() + 4.0).floor()
+    };
     writeln!(text, "# TYPE shop_requests_total counter")?;
     for (path, code) in (0..paths).flat_map(|path| CODES.map(|code| (path, code))) {
-        writeln!(text, r#"shop_requests_total{{code="{code}",path="/api/{path}"}} {count:.2}"#)?;
+        writeln!(text, r#"shop_requests_total{{code="{code}",path="/api/{path}"}} {}"#, next_count())?;
     }
     writeln!(text, "# TYPE shop_request_seconds histogram")?;
     for path in 0..paths {
-        for (factor, bound) in (1..).zip(BOUNDS) {
-            let below = count * f64::from(factor);
-            writeln!(text, r#"shop_request_seconds_bucket{{path="/api/{path}",le="{bound}"}} {below:.0}"#)?;
+        let mut below = 0.0;
+        for bound in BOUNDS {
+            below += next_count();
+            writeln!(text, r#"shop_request_seconds_bucket{{path="/api/{path}",le="{bound}"}} {below}"#)?;
         }
-        writeln!(text, r#"shop_request_seconds_sum{{path="/api/{path}"}} {:.4}"#, count * 1.7)?;
-        writeln!(text, r#"shop_request_seconds_count{{path="/api/{path}"}} {:.0}"#, count * BOUNDS.len() as f64)?;
+        writeln!(text, r#"shop_request_seconds_sum{{path="/api/{path}"}} {}"#, below * 0.173)?;
+        writeln!(text, r#"shop_request_seconds_count{{path="/api/{path}"}} {below}"#)?;
     }
     Ok(text)
 }
